@@ -4,7 +4,9 @@
  */
 import type { MemberEvent } from "../../src/server/reports/incidents/events.ts";
 import type { PartSpace } from "../../src/server/reports/host-page.ts";
-import type { BackupPage, CheckName, ClusterFacts } from "../../src/readers/cluster/facts.ts";
+import type { BackupPage } from "../../src/readers/cluster/facts.ts";
+import type { CheckName } from "../../src/tools/doctor/cluster/check-names.ts";
+import type { ClusterFacts } from "../../src/tools/doctor/cluster/cluster-facts.ts";
 import {
   histogram,
   type MemberChange,

@@ -12,7 +12,6 @@ import { InvalidArgumentError } from "commander";
 import { parseDuration } from "../../base/go/go-values.ts";
 import { parseTime, parseSize, parseInterval } from "../../base/input/typed-values.ts";
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.ts";
-import { CHECK_NAMES, type CheckName } from "../../readers/cluster/facts.ts";
 import { quoteText, goInteger, clampInteger, quoteAscii } from "../io/go-text.ts";
 import { describePointInTime, maybePointInTime, type PointInTime } from "./point-in-time.ts";
 
@@ -199,14 +198,6 @@ export function collect(text: string, previous: readonly string[] = []): string[
 export function collectGrants(text: string, previous: readonly string[] = []): string[] {
   if (text === "") throw new InvalidArgumentError("It is empty. For all keys, use --role root.");
   return [...previous, text];
-}
-
-/** Gathers the comma-separated names of the checks that `doctor` is to skip. */
-export function collectChecks(text: string, previous: readonly CheckName[] = []): CheckName[] {
-  const names = text.split(",").map((name) => name.trim());
-  const areAllKnown = names.every((name) => (CHECK_NAMES as readonly string[]).includes(name));
-  if (!areAllKnown) throw new InvalidArgumentError(`The checks are ${CHECK_NAMES.join(", ")}.`);
-  return [...previous, ...(names as CheckName[])];
 }
 
 /**

@@ -6,18 +6,11 @@ import type { ClientOptions } from "../../client/client.ts";
 import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.ts";
 import { describeError } from "../../base/errors.ts";
 import type { ClusterDir } from "../../config/cluster-dir/cluster-dir.ts";
+import type { TlsFileFlags } from "../../config/environment/global-flag-table.ts";
 import { badArguments, localPath } from "../io/failure.ts";
 
-/** The flags that concern TLS. */
-export interface TlsFlags {
-  /** The paths of the PEM files. A path is empty if its flag is not set. */
-  readonly files: { readonly cert: string; readonly key: string; readonly cacert: string };
-  /** Whether an endpoint without a scheme is used without TLS, unless another setting selects TLS. */
-  readonly isOffByDefault: boolean;
-  /** Whether the server's certificate is accepted without verification. */
-  readonly anyServer: boolean;
-  /** The name that the server's certificate must be valid for. If empty, it is the endpoint's host. */
-  readonly serverName: string;
+/** The flags that concern TLS, with what only a command has. */
+export interface TlsFlags extends TlsFileFlags {
   /** The cluster directory, which supplies the files that the flags do not name. */
   readonly clusterDir?: ClusterDir | undefined;
   /**

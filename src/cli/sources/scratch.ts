@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { UnsyncedDisk } from "../../base/platform/node/disk.ts";
-import type { HistoryOptions } from "../../tools/history/key-history.ts";
+import type { HistoryOptions } from "../../readers/log/log-source.ts";
 import type { NodePlatform } from "../command/command.ts";
 import { withBar } from "../print/progress.ts";
 import {

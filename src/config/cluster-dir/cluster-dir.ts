@@ -23,11 +23,11 @@ import {
   parseMemberList,
 } from "../../base/addresses/member-list.ts";
 import { urlAsPathFault } from "../../base/addresses/url-as-path.ts";
+import { COMMAND_ORGANIZATION } from "../../base/certificates.ts";
 import { describeError } from "../../base/errors.ts";
 import { textOfFile } from "../../base/input/text-file.ts";
 import { type FileLimit, readLimitedFile } from "../../base/platform/node/limited-file.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { COMMAND_ORGANIZATION } from "../../server/reports/security-page.ts";
 import { mebibytes } from "../../base/units.ts";
 import { issue, type OwnAuthorities, readAuthorities } from "../../net/tls/authority.ts";
 import { CLIENT_FILES, FILES, isClientDir, type Port, rejectDirectory } from "./layout.ts";

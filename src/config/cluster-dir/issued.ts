@@ -6,8 +6,6 @@
  * line, and may be incomplete, because another copy of the directory can issue certificates too.
  */
 import { X509Certificate } from "node:crypto";
-import { appendFileSync } from "node:fs";
-import { describeError } from "../../base/errors.ts";
 import { fieldsOf, maybeJson, textOf } from "../../base/input/json.ts";
 import {
   type FileLimit,
@@ -19,9 +17,8 @@ import { wallNow } from "../../base/platform/node/real-time.ts";
 import { MEMBER_NAME } from "../../net/tls/authority.ts";
 import { summaryOf } from "../../net/tls/certificate-summary.ts";
 import { TlsError } from "../../net/tls/errors.ts";
-import { revokedSerials, serialOf, withRevoked } from "../../net/tls/revocation/revocation-list.ts";
+import { revokedSerials, withRevoked } from "../../net/tls/revocation/revocation-list.ts";
 import { pemBlocks } from "../../net/tls/x509/pem.ts";
-import { note } from "../../cli/print/print.ts";
 import type { ClusterDir } from "./cluster-dir.ts";
 import { ClusterDirError, FILES, rejectDirectory } from "./layout.ts";
 
@@ -40,31 +37,6 @@ export type IssuedRecord = Readonly<Record<(typeof RECORD_FIELDS)[number], strin
 export interface IssuedCertificate extends IssuedRecord {
   /** `untrusted` means that the directory no longer has the authority that issued it. */
   readonly state: "valid" | "expired" | "revoked" | "untrusted";
-}
-
-/**
- * Adds a certificate to the record. The directory may be read-only, so a failure only prints a
- * note.
- *
- * @param issuedAt milliseconds since 1970; undefined for a certificate that was issued earlier
- */
-export function recordIssued(
-  directory: ClusterDir,
-  certificate: X509Certificate,
-  issuedAt?: number,
-): void {
-  const { subject, issuer, notAfter } = summaryOf(certificate);
-  const serial = serialOf(certificate);
-  const time = issuedAt === undefined ? "-" : new Date(issuedAt).toISOString().replace(/\.\d+/, "");
-  const record: IssuedRecord = { serial, subject, issuer, issuedAt: time, notAfter };
-
-  try {
-    appendFileSync(directory.pathOf(FILES.issued), `${JSON.stringify(record)}\n`, { mode: 0o644 });
-  } catch (error) {
-    note(
-      `\`walnut authority list\` will not show the certificate ${serial}: ${describeError(error)}`,
-    );
-  }
 }
 
 /** Returns the first record of each certificate. A line that a crash has cut off is skipped. */

@@ -174,3 +174,15 @@ export const CONNECTION_FLAGS = GLOBAL_FLAGS.filter(({ name }) =>
     "auth-jwt-token",
   ].includes(name),
 );
+
+/** The flags for TLS that a command has, and that a member has for its discovery service. */
+export interface TlsFileFlags {
+  /** The paths of the PEM files. A path is empty if its flag is not set. */
+  readonly files: { readonly cert: string; readonly key: string; readonly cacert: string };
+  /** Whether an endpoint without a scheme is used without TLS, unless another setting selects TLS. */
+  readonly isOffByDefault: boolean;
+  /** Whether the server's certificate is accepted without verification. */
+  readonly anyServer: boolean;
+  /** The name that the server's certificate must be valid for. If empty, it is the endpoint's host. */
+  readonly serverName: string;
+}

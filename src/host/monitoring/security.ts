@@ -3,13 +3,12 @@
  * anybody on the network can use. `GET /walnut/security` shows the same to root, together with the
  * CAs that the ports trust and the certificates that are in use.
  */
+import type { PortCertificates, UsedCertificate } from "../../base/certificates.ts";
 import type { Log } from "../../base/platform/log.ts";
 import {
   type DescribeClusterDir,
-  type PortCertificates,
   SECURITY_PATH,
   type SecurityPage,
-  type UsedCertificate,
 } from "../../server/reports/security-page.ts";
 import { isOnNetwork } from "../../base/addresses/addresses.ts";
 import type { Tls } from "../../net/tls/load-tls.ts";

@@ -6,8 +6,8 @@
  * remain in use. So a renewal that has replaced the certificate, but not yet its key, does no
  * harm.
  */
+import type { CertificateSummary } from "../../base/certificates.ts";
 import { DAY_MS } from "../../base/units.ts";
-import type { CertificateSummary } from "../../server/reports/security-page.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";

@@ -1,6 +1,6 @@
 /** Describes certificates for the log, for `walnut doctor` and for the errors of commands. */
 import { X509Certificate } from "node:crypto";
-import type { CertificateSummary } from "../../server/reports/security-page.ts";
+import type { CertificateSummary } from "../../base/certificates.ts";
 
 /** Returns the facts about a certificate that people need, with its dates in ISO 8601. */
 export function summaryOf(certificate: X509Certificate): CertificateSummary {

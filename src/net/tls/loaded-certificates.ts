@@ -2,9 +2,9 @@
  * Turns the contents of a port's files into its certificates: parses them, checks that the keys
  * match, and issues certificates if the member has the key of a CA.
  */
+import { MEMBER_CERTIFICATE_MS } from "../../base/certificates.ts";
 import { describeError } from "../../base/errors.ts";
 import { wallNow } from "../../base/platform/node/real-time.ts";
-import { MEMBER_CERTIFICATE_MS } from "../../server/reports/security-page.ts";
 import {
   issue,
   MEMBER_NAME,

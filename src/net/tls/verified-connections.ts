@@ -12,11 +12,11 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
+import { COMMAND_ORGANIZATION, type PortCertificates } from "../../base/certificates.ts";
 import { DAY_MS } from "../../base/units.ts";
 import { remoteHost } from "../../base/addresses/addresses.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { clearInterval, setInterval, wallNow } from "../../base/platform/node/real-time.ts";
-import { COMMAND_ORGANIZATION, type PortCertificates } from "../../server/reports/security-page.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
 import { summaryOf } from "./certificate-summary.ts";
 import { Revocations } from "./revocation/revocations.ts";

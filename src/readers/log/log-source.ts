@@ -13,6 +13,15 @@ import { joinPath, parentPath } from "../../base/platform/paths.ts";
 import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import type { Arrival } from "./arrivals.ts";
 
+export interface HistoryOptions {
+  /**
+   * The path of a scratch file for a replay. The caller removes the file. Without a path, versions
+   * and requests are only matched.
+   */
+  readonly scratch?: string;
+  readonly onProgress: (phase: "database" | "log" | "replay", done: number, total: number) => void;
+}
+
 /** A database that does not change while it is read. */
 export interface DbView {
   /** A disk on which the database has its original path. */

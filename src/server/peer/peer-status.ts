@@ -5,8 +5,8 @@
  * There is one difference: a failed POST does not deactivate a peer whose streams are all open. An
  * open stream reports no further success, so nothing would make that peer active again.
  */
-import type { DialFailure } from "../reports/incidents/events.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
+import type { DialFailure } from "../../storage/membership/peer-transport.ts";
 import type { TransportContext } from "./transport-context.ts";
 
 /** What has failed, in the words of etcd's text `failed to ACTION ID on SOURCE (REASON)`. */

@@ -12,7 +12,6 @@
  *
  * Invariant: sending never blocks the caller, and any message may be lost. Raft sends it again.
  */
-import type { DialFailure } from "../../server/reports/incidents/events.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { Member } from "./member.ts";
 import type {
@@ -21,6 +20,12 @@ import type {
 } from "../../base/proto/generated/etcdserverpb/lease.ts";
 import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
 import type { Message } from "../../base/proto/raft.ts";
+
+/**
+ * Why connections to a peer fail. `refused` means that nothing listens at its port, and `dns` that
+ * its name has no address.
+ */
+export type DialFailure = "refused" | "dns";
 
 /** How the local member identifies itself to the other members. */
 export interface LocalIdentity {

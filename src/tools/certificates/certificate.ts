@@ -24,7 +24,6 @@ import {
   issuedBy,
   type IssuedCertificate,
   maybeIssuedBy,
-  recordIssued,
   revocationListWith,
   revokedIn,
   userOf,
@@ -44,6 +43,7 @@ import {
 import { ClientUser, type Rights } from "./client-user.ts";
 import { describeEtcdFiles, etcdFiles } from "./etcd-files.ts";
 import { lockDirectory } from "./lock-directory.ts";
+import { recordIssued } from "./record-issued.ts";
 import { randomPassword } from "./secrets.ts";
 import { type Files, gitIgnoreFor, namesIn, writeFiles } from "./write-files.ts";
 

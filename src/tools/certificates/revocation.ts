@@ -18,7 +18,6 @@ import {
   type IssuedRecord,
   maybeIssuedBy,
   readIssuedRecords,
-  recordIssued,
   revocationListWith,
   revokedIn,
   userOf,
@@ -30,6 +29,7 @@ import {
   rejectCommand,
 } from "../../config/cluster-dir/layout.ts";
 import { lockDirectory } from "./lock-directory.ts";
+import { recordIssued } from "./record-issued.ts";
 import { writeFiles } from "./write-files.ts";
 
 /** The widths of the columns of `walnut authority list`. The last column is not padded. */

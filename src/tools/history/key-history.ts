@@ -18,7 +18,12 @@ import { effectsOn } from "../../recovery/inference/writes.ts";
 import { readDbVersions, type KnownDbVersions } from "./db-versions.ts";
 import { intervalOfKey } from "./key-interval.ts";
 import { versionOfRow, type KeyVersion } from "./key-version.ts";
-import { sourceOf, type DbSource, type LogSource } from "../../readers/log/log-source.ts";
+import {
+  sourceOf,
+  type DbSource,
+  type LogSource,
+  type HistoryOptions,
+} from "../../readers/log/log-source.ts";
 import { factsAfter, matchVersions } from "./match-versions.ts";
 import { isRejected, type Marks, outcomeOf } from "./outcomes/marks.ts";
 import { readOutcomes } from "./outcomes/read-outcomes.ts";
@@ -40,15 +45,6 @@ export interface KeyHistory {
   readonly versions: readonly KeyVersion[];
   /** Sentences for the user about what is missing or uncertain. */
   readonly notes: readonly string[];
-}
-
-export interface HistoryOptions {
-  /**
-   * The path of a scratch file for a replay. The caller removes the file. Without a path, versions
-   * and requests are only matched.
-   */
-  readonly scratch?: string;
-  readonly onProgress: (phase: "database" | "log" | "replay", done: number, total: number) => void;
 }
 
 export interface KeyHistoryOptions extends HistoryOptions {

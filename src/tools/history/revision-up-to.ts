@@ -11,8 +11,8 @@ import { EntryType } from "../../base/proto/raft.ts";
 import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { IgnoringReceiver, LogReader } from "../../storage/wal/follow/log-reader.ts";
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
-import { readKeyHistory, type HistoryOptions } from "./key-history.ts";
-import type { LogSource } from "../../readers/log/log-source.ts";
+import { readKeyHistory } from "./key-history.ts";
+import type { LogSource, HistoryOptions } from "../../readers/log/log-source.ts";
 import type { TouchingDependencies } from "./touching-entries.ts";
 
 /** At most this many writes are tried, newest first. Each attempt reads the whole log. */

@@ -7,8 +7,8 @@ import { ReplayError } from "../../recovery/replay/errors.ts";
 import { replay, type ReplayOptions } from "../../recovery/replay/replay.ts";
 import { keyAtRevision } from "./db-versions.ts";
 import { HistoryError } from "./errors.ts";
-import { readKeyHistory, type HistoryOptions } from "./key-history.ts";
-import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
+import { readKeyHistory } from "./key-history.ts";
+import { sourceOf, type LogSource, type HistoryOptions } from "../../readers/log/log-source.ts";
 import type { TouchingDependencies } from "./touching-entries.ts";
 
 /** Consecutive entries that have each made a revision, beginning with `index` and `revision`. */

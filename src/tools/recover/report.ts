@@ -1,5 +1,5 @@
 /** Describes the snapshot that `walnut recover` has written: what it was made from, and may lack. */
-import { counted } from "../../base/display/counted.ts";
+import { endOfLogLines } from "../../cli/print/end-of-log.ts";
 import type { Recovered } from "../../recovery/replay/recover.ts";
 
 /** @param output the path of the snapshot, as the user has typed it */
@@ -18,20 +18,6 @@ export function recoveredLines(output: string, recovered: Recovered): string[] {
   }
   lines.push(...endOfLogLines(recovered));
   if (keysWithoutLease > 0) lines.push(describeKeysWithoutLease(keysWithoutLease));
-  return lines;
-}
-
-/** Says what is uncertain about the last entries of the log. */
-export function endOfLogLines(recovered: Recovered): string[] {
-  const { uncommittedEntries, committedRevision, logFault, damagedEnd } = recovered;
-  const lines: string[] = [];
-  if (uncommittedEntries !== undefined) {
-    lines.push(
-      `That includes ${counted(uncommittedEntries, "entry", "entries")} after revision ${committedRevision!}, whose commit this log does not show. Such a write may have been acknowledged, or may have failed.`,
-    );
-  }
-  if (logFault !== undefined) lines.push(`Later entries are left out, because ${logFault}.`);
-  if (damagedEnd !== undefined) lines.push(`The end of the log is not whole: ${damagedEnd}.`);
   return lines;
 }
 

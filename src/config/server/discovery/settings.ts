@@ -3,8 +3,8 @@
  * service, or through DNS. The error texts are etcd's.
  */
 import { maskEndpoint } from "../../../base/display/mask.ts";
-import type { TlsFlags } from "../../../cli/connection/tls-files.ts";
 import { rejectFlag } from "../../environment/argument-error.ts";
+import type { TlsFileFlags } from "../../environment/global-flag-table.ts";
 import type { FlagName } from "../flags.ts";
 import { type GivenFlags, valuesOf } from "../given-flags.ts";
 import type { SrvDiscovery } from "./discover-srv.ts";
@@ -19,7 +19,7 @@ export interface DiscoveryService {
   /** The idle time before a keepalive ping. 0 or less disables the pings. */
   readonly keepAliveMs: number;
   readonly keepAliveTimeoutMs: number;
-  readonly tls: TlsFlags;
+  readonly tls: TlsFileFlags;
   readonly user: { readonly name: string; readonly password: string } | undefined;
 }
 

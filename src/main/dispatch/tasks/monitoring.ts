@@ -2,10 +2,8 @@
  * The entries of the command table for the task "Monitor": the commands that show or check the
  * state of a cluster or a data directory.
  */
-import { CHECK_NAMES } from "../../../readers/cluster/facts.ts";
 import type { Entries, Flags } from "../../../cli/command/command.ts";
 import {
-  collectChecks,
   parseDepth,
   parsePid,
   parsePort,
@@ -23,6 +21,8 @@ import {
   SERVER_HEADING,
   SOURCE_HELP,
 } from "../../../cli/command/shared-flags.ts";
+import { CHECK_NAMES } from "../../../tools/doctor/cluster/check-names.ts";
+import { collectChecks } from "../../../tools/doctor/command/skip-flag.ts";
 
 /** The exit codes above 0 that `doctor --endpoints` and `check switch` share. */
 const CHECK_EXIT_CODES = `  1  the command failed

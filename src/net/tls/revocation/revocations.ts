@@ -12,10 +12,10 @@
  * list could contain any certificate.
  */
 import type { X509Certificate } from "node:crypto";
+import type { PortCertificates } from "../../../base/certificates.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import { REVOCATION_FILE } from "../../../base/platform/node/limited-file.ts";
-import type { PortCertificates } from "../../../server/reports/security-page.ts";
 import { invalidTls } from "../errors.ts";
 import { describeSource, ReloadingFiles } from "../reloading-files.ts";
 import { revokedSerials, serialOf } from "./revocation-list.ts";

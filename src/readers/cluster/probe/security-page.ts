@@ -5,14 +5,13 @@
  * A member of another release may lack some fields, so a missing or malformed field is left out, or
  * gets a neutral value.
  */
+import type { CertificateSummary, UsedCertificate } from "../../../base/certificates.ts";
 import type { DeniedCall, Grant } from "../../../server/reports/denied-call.ts";
 import { fieldsOf, maybeJson, textOf } from "../../../base/input/json.ts";
 import type {
-  CertificateSummary,
   ClusterDirFile,
   PortSecurity,
   SecurityPage,
-  UsedCertificate,
 } from "../../../server/reports/security-page.ts";
 
 /** Returns null if the text is some other page, such as that of a proxy. */

@@ -7,6 +7,7 @@
  * A _run_ is the time from a member's start to its end. All IDs are hexadecimal strings.
  */
 import { fieldsOf, maybeJson } from "../../../base/input/json.ts";
+import type { DialFailure } from "../../../storage/membership/peer-transport.ts";
 
 export const EVENTS_PATH = "/walnut/events";
 
@@ -25,12 +26,6 @@ export const STALL_CAUSES = [
   "unknown",
 ] as const;
 export type StallCause = (typeof STALL_CAUSES)[number];
-
-/**
- * Why connections to a peer fail. `refused` means that nothing listens at its port, and `dns` that
- * its name has no address.
- */
-export type DialFailure = "refused" | "dns";
 
 /**
  * Why a leader hands its role over:

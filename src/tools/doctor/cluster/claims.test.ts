@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { PartSpace, RejectedPeer } from "../../../server/reports/host-page.ts";
-import type { BackupPage, ClusterFacts } from "../../../readers/cluster/facts.ts";
+import type { BackupPage } from "../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "./cluster-facts.ts";
 import { type JudgedCluster, judgeCluster, uncheckedIn } from "./judge-cluster.ts";
 import { histogram, type MemberChange, sampleFacts } from "./test-support/sample-facts.ts";
 

@@ -8,8 +8,9 @@
  * member's autopilot (`checks/autopilot.ts`), have reported about it. A member is "unasked" if no
  * URL is known to lead to it. It counts as silent, too.
  */
+import { MEMBER_CERTIFICATE_MS } from "../../../base/certificates.ts";
 import { majorityOf } from "../../../base/majority.ts";
-import { MEMBER_CERTIFICATE_MS, type PortSecurity } from "../../../server/reports/security-page.ts";
+import type { PortSecurity } from "../../../server/reports/security-page.ts";
 import {
   commandLine,
   type CommandOptions,
@@ -18,7 +19,6 @@ import {
 import {
   type Alarm,
   type CertificateFacts,
-  type ClusterFacts,
   isKnown,
   isUnasked,
   type MemberFacts,
@@ -26,6 +26,7 @@ import {
   type AutopilotFacts,
   type Unknown,
 } from "../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "./cluster-facts.ts";
 import { type Step, step } from "./finding.ts";
 
 /** A member's clock counts as wrong if it differs from this machine's clock by more than this. */

@@ -3,7 +3,7 @@
  * plain values, and `--json` prints a finding as it is.
  */
 import type { WaitBrief } from "../../../server/reports/wait-brief.ts";
-import type { CheckName } from "../../../readers/cluster/facts.ts";
+import type { CheckName } from "./check-names.ts";
 
 export type Severity =
   /** The state may be intended. */

@@ -2,12 +2,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import type { Rejection } from "../../../server/reports/backup-rejection.ts";
 import type { SecurityPage } from "../../../server/reports/security-page.ts";
-import type {
-  BackupPage,
-  ClusterFacts,
-  AutopilotFacts,
-  Unknown,
-} from "../../../readers/cluster/facts.ts";
+import type { BackupPage, AutopilotFacts, Unknown } from "../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "./cluster-facts.ts";
 import { isAlternative } from "./finding.ts";
 import { foldFindings } from "./fold.ts";
 import { judgeCluster } from "./judge-cluster.ts";

@@ -6,8 +6,8 @@
 import type { Incident } from "../../../server/reports/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";
 import { explains, matchesCode } from "./causes.ts";
+import type { ClusterFacts } from "./cluster-facts.ts";
 import { namesOf } from "./cluster-view.ts";
-import type { ClusterFacts } from "../../../readers/cluster/facts.ts";
 import type { Finding } from "./finding.ts";
 
 /**

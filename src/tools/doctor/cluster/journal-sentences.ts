@@ -7,12 +7,8 @@
  * list.
  */
 import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../server/reports/autopilot-codes.ts";
-import {
-  type ClusterFacts,
-  isKnown,
-  type JournalRow,
-  type AutopilotFacts,
-} from "../../../readers/cluster/facts.ts";
+import { isKnown, type JournalRow, type AutopilotFacts } from "../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "./cluster-facts.ts";
 
 /** One or more whole sentences, in two parts that can be shown differently. */
 export interface JournalSentence {

@@ -20,6 +20,7 @@
 import { isCopyId } from "../../../storage/data-directory/copy-id.ts";
 import type { Incident } from "../../../server/reports/incidents/incidents.ts";
 import { causesFirst } from "./causes.ts";
+import { CHECK_NAMES, type CheckName } from "./check-names.ts";
 import { checkAuthorities, issuesCertificates } from "./checks/authorities.ts";
 import { checkAutopilot } from "./checks/autopilot.ts";
 import { checkBackup } from "./checks/backup.ts";
@@ -39,15 +40,10 @@ import { checkAlarms } from "./checks/alarms.ts";
 import { checkReclaimable, checkSize } from "./checks/space.ts";
 import { checkTimeouts, showsTimeouts } from "./checks/timeouts.ts";
 import { checkVersions } from "./checks/versions.ts";
+import type { ClusterFacts } from "./cluster-facts.ts";
 import { type RespondingMember, ClusterView } from "./cluster-view.ts";
 import type { Connection } from "../../../readers/cluster/command-lines.ts";
-import {
-  backupPageOf,
-  CHECK_NAMES,
-  type CheckName,
-  type ClusterFacts,
-  isKnown,
-} from "../../../readers/cluster/facts.ts";
+import { backupPageOf, isKnown } from "../../../readers/cluster/facts.ts";
 import type { Finding, Outcome } from "./finding.ts";
 
 const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {

@@ -8,8 +8,9 @@
 import { counted } from "../../../base/display/counted.ts";
 import { REPORTED_MS } from "../../../server/reports/incidents/incidents.ts";
 import { groupsOf } from "../../../base/majority.ts";
+import type { ClusterFacts } from "../cluster/cluster-facts.ts";
 import { autopilotName } from "../cluster/cluster-view.ts";
-import type { ClusterFacts, AutopilotFacts } from "../../../readers/cluster/facts.ts";
+import type { AutopilotFacts } from "../../../readers/cluster/facts.ts";
 import type { Problem } from "../cluster/finding.ts";
 import type { Decision } from "../cluster/fold.ts";
 import type { JudgedCluster } from "../cluster/judge-cluster.ts";

@@ -6,12 +6,12 @@ import { counted } from "../../../base/display/counted.ts";
 import { humanBytes } from "../../../base/display/human-bytes.ts";
 import {
   backupPageOf,
-  type ClusterFacts,
   isKnown,
   isUnasked,
   type MemberFacts,
   versionText,
 } from "../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "../cluster/cluster-facts.ts";
 import { isAlternative, type Problem } from "../cluster/finding.ts";
 import { foldFindings, foldIncidents } from "../cluster/fold.ts";
 import type { ClusterReport, JudgedCluster } from "../cluster/judge-cluster.ts";

@@ -2,7 +2,7 @@
  * `walnut doctor --endpoints` gathers the facts of a running cluster, has them judged, and prints
  * what to do (docs/operate/diagnosis.md#is-the-cluster-healthy).
  */
-import type { ClusterFacts } from "../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "../cluster/cluster-facts.ts";
 import { maybeDecision } from "../cluster/fold.ts";
 import { withClusterDirAdvice } from "../cluster/gather/cluster-dir-advice.ts";
 import { gatherFacts } from "../cluster/gather/gather.ts";

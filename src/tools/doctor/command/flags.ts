@@ -1,6 +1,6 @@
 /** The values of the flags of `walnut doctor`. */
-import type { CheckName } from "../../../readers/cluster/facts.ts";
 import type { BasisFlags } from "../../db/salvage-flags.ts";
+import type { CheckName } from "../cluster/check-names.ts";
 
 /** The flags for a running cluster. The parser adds the flags for the connection to this object. */
 export interface ClusterFlags {

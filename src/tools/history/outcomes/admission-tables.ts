@@ -24,6 +24,7 @@ import {
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { decodeConfChange } from "../../../base/proto/raft.ts";
 import { isPut, type KeyRequest, pathOf } from "../../../base/proto/txn-walk.ts";
+import { maybeRequestIn } from "../../../recovery/inference/entry-request.ts";
 import { isGeneratedLease } from "../../../recovery/inference/writes.ts";
 import { NO_TOKENS } from "../../../recovery/replay/state-machine.ts";
 import { ANONYMOUS, type Caller } from "../../../server/auth/caller.ts";
@@ -36,7 +37,6 @@ import {
   isAuthRequest,
 } from "../../../server/member/tables/auth-applier.ts";
 import { costOfTxn } from "../../../server/member/tables/quota.ts";
-import { maybeRequestIn } from "../../undo/deduced/log-stretch.ts";
 import { NO_OWNER, type KnownState, type LeaseFacts } from "./known-state.ts";
 import { isRejected, outcomeOf, type Mark, type Marks } from "./marks.ts";
 

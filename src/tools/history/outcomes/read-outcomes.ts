@@ -18,6 +18,7 @@ import { RequestField } from "../../../base/proto/entry-parts.ts";
 import type { TxnResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { EntryType } from "../../../base/proto/raft.ts";
 import { mebibytes } from "../../../base/units.ts";
+import { maybeRequestIn } from "../../../recovery/inference/entry-request.ts";
 import { liveCopyOf, readOrCopy, type BaseFile } from "../../../recovery/replay/base-files.ts";
 import { withHeldLog } from "../../../recovery/replay/held-log.ts";
 import {
@@ -32,7 +33,6 @@ import {
   type ReadPosition,
 } from "../../../storage/wal/follow/log-reader.ts";
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
-import { maybeRequestIn } from "../../undo/deduced/log-stretch.ts";
 import { EntryFilter, type FilterOptions } from "../entry-filter.ts";
 import type { LogSource } from "../../../readers/log/log-source.ts";
 import { Admission } from "./admission.ts";

@@ -4,10 +4,9 @@
  * (`deduce.ts`). It then counts revisions from entry to entry, which works only within one
  * stretch.
  */
-import { WireError } from "../../../base/binary/wire.ts";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { decodeRaftRequest } from "../../../base/proto/raft-request.ts";
 import { EntryType, type Entry } from "../../../base/proto/raft.ts";
+import { maybeRequestIn } from "../../../recovery/inference/entry-request.ts";
 import type { ReadDependencies } from "../../../storage/wal/reading/reader.ts";
 import { scanWal } from "../../../storage/wal/scan.ts";
 import { ReplacedEntries } from "../../../storage/wal/history/replaced-entries.ts";
@@ -107,19 +106,4 @@ export async function* requestsOf(
 
 function requestOf({ type, data }: Entry): InternalRaftRequest | undefined {
   return type !== EntryType.normal || data.length === 0 ? undefined : maybeRequestIn(data);
-}
-
-/**
- * Decodes the data of a normal entry. Returns undefined for a request of the v2 API, and for bytes
- * that are no request.
- */
-export function maybeRequestIn(data: Uint8Array): InternalRaftRequest | undefined {
-  try {
-    const decoded = decodeRaftRequest(data);
-    return decoded.kind === "v3" ? decoded.request : undefined;
-  } catch (error) {
-    // No server can have applied an entry that cannot be decoded.
-    if (error instanceof WireError) return undefined;
-    throw error;
-  }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { UsedCertificate } from "../../../../server/reports/security-page.ts";
+import type { UsedCertificate } from "../../../../base/certificates.ts";
 import { ClusterView } from "../cluster-view.ts";
 import { sampleFacts } from "../test-support/sample-facts.ts";
 import { whyStepIsUnsafe } from "./authorities.ts";

@@ -8,16 +8,10 @@
  * a member or a client. So this check reports whether the members have the same authorities, and
  * whether the next step is safe.
  */
-import {
-  COMMAND_ORGANIZATION,
-  type UsedCertificate,
-} from "../../../../server/reports/security-page.ts";
+import { COMMAND_ORGANIZATION, type UsedCertificate } from "../../../../base/certificates.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 import { type ClusterView, namesOf } from "../cluster-view.ts";
-import {
-  type ClusterFacts,
-  type MemberFacts,
-  securityPageOf,
-} from "../../../../readers/cluster/facts.ts";
+import { type MemberFacts, securityPageOf } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 const PORTS = ["peer", "client"] as const;

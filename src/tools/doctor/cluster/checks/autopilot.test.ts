@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { ClusterFacts, AutopilotFacts } from "../../../../readers/cluster/facts.ts";
+import type { AutopilotFacts } from "../../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.ts";
 import { type MemberChange, sampleFacts, samplePilot } from "../test-support/sample-facts.ts";
 import { parseJournal } from "../../../../readers/cluster/probe/journal.ts";

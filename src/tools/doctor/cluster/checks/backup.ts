@@ -14,14 +14,10 @@
 import { wholeSecondsText } from "../../../../base/display/durations.ts";
 import { shellWord } from "../../../../base/display/shell-word.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.ts";
 import { LONG_COMMAND } from "../../../../readers/cluster/command-lines.ts";
-import {
-  backupPageOf,
-  type BackupPage,
-  type ClusterFacts,
-  isKnown,
-} from "../../../../readers/cluster/facts.ts";
+import { backupPageOf, type BackupPage, isKnown } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, type Step, step } from "../finding.ts";
 import { failureProblems } from "./backup/failures.ts";
 import {

@@ -12,6 +12,7 @@ import {
   quotaShare,
 } from "../../../../server/reports/quota-page.ts";
 import { utcText } from "../../../../base/display/utc-time.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 import {
   type RespondingMember,
   type ClusterView,
@@ -19,7 +20,7 @@ import {
   nameOf,
   namesOf,
 } from "../cluster-view.ts";
-import { type ClusterFacts, isKnown, type MemberFacts } from "../../../../readers/cluster/facts.ts";
+import { isKnown, type MemberFacts } from "../../../../readers/cluster/facts.ts";
 import { type Outcome, type Problem, step } from "../finding.ts";
 
 /** A summary names at most this many prefixes, and counts the rest. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { adviceWithFlags } from "../../../../client/unreachable.ts";
-import type { ClusterFacts } from "../../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 import { judgeCluster } from "../judge-cluster.ts";
 import { sampleFacts } from "../test-support/sample-facts.ts";
 import { withClusterDirAdvice } from "./cluster-dir-advice.ts";

@@ -8,7 +8,8 @@
  * it at its start, for its host in the file `members`.
  */
 import { adviceWithFlags } from "../../../../client/unreachable.ts";
-import { type ClusterFacts, isKnown, type Unknown } from "../../../../readers/cluster/facts.ts";
+import { isKnown, type Unknown } from "../../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 
 const RESTART_ADVICE =
   "A member's certificate names the host that the file members had at its start. If you have changed that file, restart the member, " +

@@ -15,8 +15,6 @@ import { usesTls } from "../../../../client/http-page.ts";
 import type { ClientOptions } from "../../../../client/client.ts";
 import {
   type CertificateFacts,
-  type CheckName,
-  type ClusterFacts,
   isKnown,
   type Journal,
   type AutopilotFacts,
@@ -24,6 +22,8 @@ import {
 } from "../../../../readers/cluster/facts.ts";
 import { EndpointProbe, type Visit } from "../../../../readers/cluster/probe/endpoint-probe.ts";
 import { isDowngrade, logIn, withoutUser } from "../../../../readers/cluster/probe/log-in.ts";
+import type { CheckName } from "../check-names.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 import { readClientCertificates, readPeerCertificates } from "./read-certificates.ts";
 import { readStates } from "./read-states.ts";
 import {

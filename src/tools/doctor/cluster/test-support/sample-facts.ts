@@ -1,11 +1,11 @@
 /** Facts of a healthy cluster of m1, m2 and m3, which tests change. */
 import type {
-  ClusterFacts,
   Histogram,
   MemberFacts,
   MemberState,
   AutopilotFacts,
 } from "../../../../readers/cluster/facts.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
 
 /** Changes of one member; `down` for one that does not respond. */
 export type MemberChange =

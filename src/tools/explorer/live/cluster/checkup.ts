@@ -6,7 +6,7 @@
 import { monotonicNow } from "../../../../base/platform/node/real-time.ts";
 import { pause } from "../../../../client/timers.ts";
 import type { Connection } from "../../../../readers/cluster/command-lines.ts";
-import type { CheckName } from "../../../../readers/cluster/facts.ts";
+import type { CheckName } from "../../../doctor/cluster/check-names.ts";
 import { gatherFacts } from "../../../doctor/cluster/gather/gather.ts";
 import type { ClusterAccess } from "../access.ts";
 import { type OnBug, OnDemandTask } from "../on-demand-task.ts";

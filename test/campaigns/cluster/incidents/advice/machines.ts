@@ -6,12 +6,9 @@ import assert from "node:assert/strict";
 import { createWriteStream, existsSync, mkdirSync, renameSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import type { ClusterFacts } from "../../../../../src/tools/doctor/cluster/cluster-facts.ts";
 import { gatherFacts } from "../../../../../src/tools/doctor/cluster/gather/gather.ts";
-import {
-  backupPageOf,
-  type ClusterFacts,
-  isKnown,
-} from "../../../../../src/readers/cluster/facts.ts";
+import { backupPageOf, isKnown } from "../../../../../src/readers/cluster/facts.ts";
 import { walnut } from "../../../../support/binaries.ts";
 import { EtcdClient } from "../../../../support/client.ts";
 import { describeExit, Running, whileRunning } from "../../../../support/running.ts";

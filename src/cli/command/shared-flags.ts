@@ -142,3 +142,22 @@ export const RESTORE_SOURCE = {
   ...RECOVERY_RISKS,
   ...BACKUP_SOURCE,
 } satisfies Flags;
+
+/** `--show-secrets` for a command that prints the requests in a log. */
+export const SHOW_LOG_SECRETS = {
+  "--show-secrets":
+    "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
+} satisfies Flags;
+
+/** The exit codes above 0 that `doctor --endpoints` and `check switch` share. */
+export const CHECK_EXIT_CODES = `  1  the command failed
+  2  no problem was found, but something could not be checked
+  3  a warning
+  4  a critical problem`;
+
+/** The flags of a command that replays a log, from a data directory or from a backup. */
+export const REPLAY_SOURCE = {
+  "--base <file>": "a snapshot from which the log continues, if the log does not begin at entry 1",
+  ...WAL_DIR,
+  ...BACKUP_SOURCE,
+} satisfies Flags;

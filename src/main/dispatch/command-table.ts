@@ -3,9 +3,10 @@
  * Dispatch, abbreviations, the help, completion, the man page and `docs/reference/flags.md` are all
  * derived from it. `cli/command/command.ts` explains the fields of an entry.
  *
- * The help lists the commands by task, and `command-table/` has a file for each task. Every command
- * loads the whole table, so those files never import the code of a command statically. An entry's
- * `load` imports it when the command runs.
+ * The entry of a command is in the file `entries.ts` beside its code. The help lists the commands
+ * by task, and `tasks/` has such a list for each task. Every command loads the whole table, so an
+ * `entries.ts` never imports the code of a command statically. An entry's `load` imports it when
+ * the command runs.
  */
 import type { Entries } from "../../cli/command/command.ts";
 import type { WithMatchingFlags } from "./flag-types.ts";

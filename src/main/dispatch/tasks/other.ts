@@ -3,20 +3,14 @@
  * itself.
  */
 import type { Entries, Flags } from "../../../cli/command/command.ts";
+import { VERSION_ENTRY } from "../../../cli/etcdctl/cluster/entries.ts";
 
 const NO_DESCRIPTIONS = {
   "--no-descriptions": "omit the descriptions of the candidates",
 } satisfies Flags;
 
 export const OTHER_COMMANDS = {
-  version: {
-    summary: "Show the version of Walnut and of the etcd API",
-    examples: ["walnut version", "walnut version --cluster"],
-    usage: "[options]",
-    flags: { "--cluster": "also show the version of each member" },
-    isOffline: ({ cluster }) => cluster !== true,
-    load: async () => (await import("../../../cli/etcdctl/cluster/version.ts")).printVersion,
-  },
+  version: VERSION_ENTRY,
   options: {
     summary: "Show the flags shared by all commands that connect to a server",
     examples: ["walnut options"],

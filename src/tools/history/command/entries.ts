@@ -1,0 +1,67 @@
+/** The command table's entries for `log` and `history`, with flags and help. */
+import type { Entry } from "../../../cli/command/command.ts";
+import { parseLeaseId, parsePoint, POINT_HELP } from "../../../cli/command/flag-values.ts";
+import {
+  BACKUP_SOURCE,
+  CLUSTER_DIR,
+  orOwnBackup,
+  SOURCE_HELP,
+  WAL_DIR,
+  SHOW_SECRETS,
+  SHOW_LOG_SECRETS,
+} from "../../../cli/command/shared-flags.ts";
+
+export const LOG_ENTRY = {
+  summary: "List the write requests in a data directory, with time and user",
+  examples: [
+    "walnut log default.etcd --prefix app/ --from 14:00 --to 14:05",
+    "walnut log default.etcd --follow",
+  ],
+  arguments: { "[dir]": orOwnBackup(SOURCE_HELP.logOrBackup) },
+  withoutSource: "backup",
+  flags: {
+    ...WAL_DIR,
+    "--key <key>": "only requests that can change this key",
+    "--prefix <prefix>": "only requests that can change a key with this prefix",
+    "--user <name>": "only requests of this user",
+    "--lease <id>": {
+      help: "only requests that concern this lease",
+      parse: parseLeaseId,
+    },
+    "--member <name>": "only requests that this member received; its name or ID",
+    "--from <point>": { help: `where to begin: ${POINT_HELP}`, parse: parsePoint },
+    "--to <point>": {
+      help: "where to end, in the same forms as --from",
+      parse: parsePoint,
+    },
+    "--revisions": "print the revision that each request made; replays the log",
+    "--all-outcomes":
+      "work out the outcomes that depend on keys in a long log, too; this is slower",
+    "--base <file>":
+      "for revisions and outcomes: a snapshot from which the log continues, if it does not begin at entry 1",
+    "--follow": "continue with what a running member appends",
+    "--json": "print a JSON object for each request",
+    ...SHOW_LOG_SECRETS,
+    ...BACKUP_SOURCE,
+    ...CLUSTER_DIR,
+  },
+  load: async () => (await import("./log.ts")).log,
+} as const satisfies Entry;
+
+export const HISTORY_ENTRY = {
+  summary: "Show each retained version of a key, and who wrote it",
+  examples: [
+    "walnut history default.etcd app/config",
+    "walnut history app/config --cluster-dir prod",
+  ],
+  arguments: { "[dir]": orOwnBackup(SOURCE_HELP.filesOrBackup), "<key>": "the key" },
+  withoutSource: "backup",
+  flags: {
+    ...WAL_DIR,
+    "--json": "print a JSON object for each version",
+    ...SHOW_SECRETS,
+    ...BACKUP_SOURCE,
+    ...CLUSTER_DIR,
+  },
+  load: async () => (await import("./history.ts")).history,
+} as const satisfies Entry;

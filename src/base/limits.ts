@@ -39,42 +39,6 @@ export const SNAPSHOT_BYTES = 2 * SEGMENT_BYTES;
 /** The interval between purges of old WAL segments and snapshots, as in etcd. */
 export const PURGE_INTERVAL_MS = 30_000;
 
-/**
- * Applies and reads that take longer are logged as warnings (the default of etcd's
- * `--experimental-warning-apply-duration`).
- */
-export const SLOW_APPLY_MS = 100;
-
-/** Unary calls that take longer are logged as warnings (as in etcd). */
-export const SLOW_CALL_MS = 300;
-
-/** One message of a streamed range has about this many bytes of key-values. */
-export const RANGE_STREAM_MESSAGE_BYTES = 512 * 1024;
-/**
- * The number of keys in the first message of a streamed range. The size of the key-values is not
- * known yet at that point.
- */
-export const RANGE_STREAM_FIRST_KEYS = 16;
-
-/**
- * Frequent warnings are sampled, as in etcd's log. In each second, the first `LOG_SAMPLING_INITIAL`
- * are logged, and after that one in `LOG_SAMPLING_THEREAFTER`.
- */
-export const LOG_SAMPLING_INITIAL = 100;
-export const LOG_SAMPLING_THEREAFTER = 100;
-
-/**
- * An fsync that takes longer is logged as a warning, as in etcd. With such delays, clusters lose
- * their leaders.
- */
-export const SLOW_FSYNC_MS = 1_000;
-
-/**
- * This many watch responses are queued for a client that observes an election and does not read.
- * Later events stay in the MVCC store, and are read from there.
- */
-export const OBSERVER_RESPONSES_QUEUED_MAX = 16;
-
 /** Maximum size of a client request, etcd's `--max-request-bytes`. */
 export const REQUEST_BYTES_MAX = mebibytes(1.5);
 
@@ -139,22 +103,6 @@ export const QUOTA_BYTES_DEFAULT = gibibytes(2);
 export const BATCH_INTERVAL_MS = 100;
 export const BATCH_WRITES_MAX = 10_000;
 
-/** The interval between commits under steady writes, unless an interval is configured. */
-export const BUSY_BATCH_INTERVAL_MS = 1_000;
-
-/**
- * A batch is also committed at this size. etcd counts only the writes, but 10,000 large writes
- * would take gigabytes of memory.
- */
-export const BATCH_BYTES_MAX = mebibytes(4);
-
-/**
- * This many full batches may wait for a running commit. Beyond that, applying entries pauses.
- * Otherwise the pending writes would grow without a limit when `db` is slower than the WAL, or when
- * a long WAL is replayed.
- */
-export const BATCHES_QUEUED_MAX = 4;
-
 /**
  * A compaction scans this many revisions in one batch, and then pauses. These are the defaults of
  * etcd's `--experimental-compaction-*` flags.
@@ -182,18 +130,6 @@ export const LEASE_CHECKPOINT_MS = 300_000;
 export const LEASE_CHECKPOINTS_PER_ENTRY = 1_000;
 
 /**
- * This many requests of one watch stream may wait until the member has applied the entry that
- * created the caller's token.
- */
-export const WATCH_REQUESTS_WAITING_MAX = 1_000;
-
-/**
- * This many keep-alive requests of one stream may wait for their responses. Usually no request
- * waits.
- */
-export const KEEP_ALIVES_WAITING_MAX = 1_000;
-
-/**
  * The maximum size of the entries in one message between members (etcd's `maxSizePerMsg`). It also
  * limits the requests that are proposed together.
  */
@@ -204,28 +140,6 @@ export const MESSAGE_ENTRY_BYTES_MAX = mebibytes(1);
  * `maxGapBetweenApplyAndCommitIndex`).
  */
 export const APPLY_BACKLOG_MAX = 5_000;
-
-/**
- * A member whose WAL has a damaged end may have lost entries, so it withholds votes at first
- * (docs/decisions/recovery.md#a-damaged-end). After this many election timeouts without a leader,
- * it votes for members that may have the lost entries. By then, undamaged members have had ten
- * chances to win an election.
- */
-export const DAMAGED_END_VOTE_SOME_TIMEOUTS = 10;
-/**
- * After this many election timeouts, such a member votes for any member. It assumes that the
- * members with the lost entries will not return, or that no member ever had those entries.
- */
-export const DAMAGED_END_VOTE_ANY_TIMEOUTS = 30;
-
-/**
- * On a connection between members, this is the timeout of a read, and of a write without progress,
- * as in etcd. An idle stream sends a heartbeat after each third of this time.
- */
-export const PEER_CONNECTION_TIMEOUT_MS = 5_000;
-
-/** Pause between two attempts to open the same stream, as in etcd. */
-export const PEER_DIAL_PAUSE_MS = 100;
 
 /**
  * The numbers of messages that may be queued for one stream to a peer, and for the pipeline, which
@@ -263,12 +177,6 @@ export const BYTES_IN_FLIGHT_MAX = mebibytes(48);
 export const STREAM_WRITE_BYTES = kibibytes(256);
 
 /**
- * At most this many bytes of uncommitted entries are sent to a follower in one event loop
- * iteration. It is the initial size of Linux's receive buffer, which does not always grow.
- */
-export const STREAM_PART_BYTES = kibibytes(128);
-
-/**
  * The maximum number of entries in one message. Raft puts at most `MESSAGE_ENTRY_BYTES_MAX` into a
  * message with several entries, and an entry with a request takes more than 8 bytes.
  */
@@ -295,41 +203,11 @@ export const PEER_RESPONSE_BYTES_MAX = mebibytes(4);
 export const PEER_CONNECTIONS_MAX = 512;
 
 /**
- * This many file descriptors are reserved for the member's WAL, `db` and listeners, as in etcd.
- * Otherwise a client could open so many connections that the WAL cannot create its next segment,
- * and the member would fail.
- */
-export const RESERVED_FILE_DESCRIPTORS = 150;
-
-/**
- * This many snapshots may be received at the same time. One comes from the leader, and the others
- * from previous leaders.
- */
-export const SNAPSHOTS_RECEIVED_MAX = 4;
-
-/**
- * The maximum time without progress while a snapshot is sent. The receiver syncs its data
- * meanwhile.
- */
-export const SNAPSHOT_STALL_TIMEOUT_MS = 30_000;
-/** The maximum time for the response after a snapshot has been sent. */
-export const SNAPSHOT_RESPONSE_TIMEOUT_MS = 300_000;
-
-/** This many bytes of a snapshot are processed in one event loop iteration. */
-export const SNAPSHOT_SLICE_BYTES = kibibytes(256);
-
-/**
  * The maximum number of peers that are known only from their own requests, as the leader is to a
  * joining member, and the maximum number of URLs of each such peer.
  */
 export const PEER_REMOTES_MAX = 64;
 export const PEER_URLS_MAX = 16;
-
-/**
- * No cluster reaches this term, so a message with a higher term is an attack. The limit is half of
- * 2^53, so that elections cannot raise an accepted term beyond the safe integers.
- */
-export const RAFT_TERM_MAX = 2 ** 52;
 
 /**
  * This many events are sent to watchers in one event loop iteration, which takes about 5 ms. An
@@ -356,14 +234,6 @@ export const WATCH_RESPONSE_BYTES_MAX = kibibytes(256);
  */
 export const WATCH_SCAN_BYTES_MAX = mebibytes(2);
 
-/**
- * How much data may be queued on a watch stream, for each watcher and in total. One put for a
- * thousand watchers of a stream is 300 KB. Watchers above the limit become unsynced, and are served
- * from `db`. The connection has its own limit for all streams.
- */
-export const WATCH_QUEUE_BYTES_PER_WATCHER = kibibytes(1);
-export const WATCH_QUEUE_BYTES_MAX = mebibytes(1);
-
 /** The default and the minimum of etcd's `--experimental-watch-progress-notify-interval`. */
 export const WATCH_PROGRESS_MS = 600_000;
 export const WATCH_PROGRESS_MS_MIN = 100;
@@ -373,12 +243,6 @@ export const WATCH_PROGRESS_MS_MIN = 100;
  * this far, and few clusters do so by their writes.
  */
 export const BUMPED_REVISION_MIN = 1_000_000_000;
-
-/**
- * An entry that changes more keys is applied over several event loop iterations. Deleting one key
- * takes about 5 µs.
- */
-export const APPLIED_KEYS_PER_ITERATION_MAX = 500;
 
 /**
  * The longest time that work is planned to run without a pause, because the event loop must also

@@ -1,9 +1,16 @@
 /** The limits of the client ports: calls per connection, keepalive pings, and connections per port. */
-import { PEER_CONNECTIONS_MAX, RESERVED_FILE_DESCRIPTORS } from "../../base/limits.ts";
+import { PEER_CONNECTIONS_MAX } from "../../base/limits.ts";
 import { openFilesMax } from "../../base/platform/node/process/open-files.ts";
 import type { Platform } from "../../base/platform/platform.ts";
 import type { PortLimits } from "../../net/grpc/port.ts";
 import type { ClientPortOptions } from "../../server/api/client-port.ts";
+
+/**
+ * This many file descriptors are reserved for the member's WAL, `db` and listeners, as in etcd.
+ * Otherwise a client could open so many connections that the WAL cannot create its next segment,
+ * and the member would fail.
+ */
+const RESERVED_FILE_DESCRIPTORS = 150;
 
 /** Limits of client connections, as in etcd's flags of these names. */
 export interface ClientLimits {

@@ -7,7 +7,6 @@
  * everything to it. For a fast call, it adds one comparison.
  */
 import { formatDuration } from "../../base/go/go-values.ts";
-import { SLOW_CALL_MS } from "../../base/limits.ts";
 import { LineSampler } from "../member/keys/line-sampler.ts";
 import type {
   CallObserver,
@@ -17,6 +16,9 @@ import type {
 } from "../../net/grpc/handler.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Log } from "../../base/platform/log.ts";
+
+/** Unary calls that take longer are logged as warnings (as in etcd). */
+const SLOW_CALL_MS = 300;
 
 /** Counters that do nothing, for a wrapped observer that does not count messages. */
 const NO_COUNTERS: MessageCounters = {

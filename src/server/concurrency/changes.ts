@@ -5,7 +5,6 @@
  * called. It needs no polling and no timer: a waiting `next` is woken by a change, by the end of
  * the watch stream, or by the caller's cancellation.
  */
-import { OBSERVER_RESPONSES_QUEUED_MAX } from "../../base/limits.ts";
 import type { TextKeyRange } from "../../storage/mvcc/key-index/key-index.ts";
 import type { WatchEvents } from "../../storage/mvcc/watch/packed-events.ts";
 import type { Watcher } from "../../storage/mvcc/watch/watcher.ts";
@@ -18,6 +17,12 @@ import type {
 } from "../member/watches/watch-contract.ts";
 import { ConcurrencyError } from "./errors.ts";
 import type { MemberCalls } from "./requests.ts";
+
+/**
+ * This many watch responses are queued for a client that observes an election and does not read.
+ * Later events stay in the MVCC store, and are read from there.
+ */
+export const OBSERVER_RESPONSES_QUEUED_MAX = 16;
 
 export interface ChangesOptions {
   readonly range: TextKeyRange;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../base/errors.ts";
-import { OBSERVER_RESPONSES_QUEUED_MAX } from "../../base/limits.ts";
 import type { LeaderKey } from "../../base/proto/generated/v3electionpb/election.ts";
 import { bytesOf, textOf } from "../member/test-support/fixture.ts";
+import { OBSERVER_RESPONSES_QUEUED_MAX } from "./changes.ts";
 import {
   type ConcurrencyFixture,
   concurrencyFixture,

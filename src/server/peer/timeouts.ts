@@ -1,6 +1,11 @@
 /** The timeouts between members. docs/internals/formats/peer.md compares them with etcd's. */
-import { PEER_CONNECTION_TIMEOUT_MS } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/platform/clock.ts";
+
+/**
+ * On a connection between members, this is the timeout of a read, and of a write without progress,
+ * as in etcd. An idle stream sends a heartbeat after each third of this time.
+ */
+const PEER_CONNECTION_TIMEOUT_MS = 5_000;
 
 export interface PeerTimeouts {
   /** The time to resolve a peer's name and connect to it. */

@@ -7,7 +7,6 @@
  * each other.
  */
 import { concatBytes } from "../../../base/binary/bytes.ts";
-import { KEEP_ALIVES_WAITING_MAX } from "../../../base/limits.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import { encodeTimeToLive } from "../../../base/proto/fast/lease-keys.ts";
@@ -36,6 +35,12 @@ import {
   unary,
   unaryWithEncoder,
 } from "../request-handling.ts";
+
+/**
+ * This many keep-alive requests of one stream may wait for their responses. Usually no request
+ * waits.
+ */
+const KEEP_ALIVES_WAITING_MAX = 1_000;
 
 /** The number of leases that are encoded without a pause. That takes 1 to 2 ms. */
 const LEASES_PER_SLICE = 10_000;

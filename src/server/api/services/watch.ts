@@ -15,11 +15,8 @@
  * The member calls this code in the middle of its own work, so nothing here may throw into it.
  */
 import { WireError } from "../../../base/binary/wire.ts";
-import {
-  REQUEST_OVERHEAD_BYTES,
-  WATCH_QUEUE_BYTES_MAX,
-  WATCH_QUEUE_BYTES_PER_WATCHER,
-} from "../../../base/limits.ts";
+import { REQUEST_OVERHEAD_BYTES } from "../../../base/limits.ts";
+import { mebibytes, kibibytes } from "../../../base/units.ts";
 import type {
   Call,
   Handler,
@@ -69,6 +66,14 @@ import {
 import { CallAccount } from "../usage/call-account.ts";
 import { WatchAccount } from "../usage/watch-account.ts";
 import { cancelReasonOf } from "./watch-cancel-reasons.ts";
+
+/**
+ * How much data may be queued on a watch stream, for each watcher and in total. One put for a
+ * thousand watchers of a stream is 300 KB. Watchers above the limit become unsynced, and are served
+ * from `db`. The connection has its own limit for all streams.
+ */
+const WATCH_QUEUE_BYTES_PER_WATCHER = kibibytes(1);
+const WATCH_QUEUE_BYTES_MAX = mebibytes(1);
 
 /** An upper bound for the bytes of a response apart from its events. */
 const RESPONSE_OVERHEAD_BYTES = 80;

@@ -4,7 +4,13 @@
  * new.
  */
 import { SECOND_MS } from "../../../base/units.ts";
-import { LOG_SAMPLING_INITIAL, LOG_SAMPLING_THEREAFTER } from "../../../base/limits.ts";
+
+/**
+ * Frequent warnings are sampled, as in etcd's log. In each second, the first `LOG_SAMPLING_INITIAL`
+ * are logged, and after that one in `LOG_SAMPLING_THEREAFTER`.
+ */
+const LOG_SAMPLING_INITIAL = 100;
+const LOG_SAMPLING_THEREAFTER = 100;
 
 export class LineSampler {
   #secondStartedAt = Number.NEGATIVE_INFINITY;

@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { SimDisk } from "../../../../sim/disk.ts";
-import { RANGE_STREAM_MESSAGE_BYTES } from "../../../base/limits.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import { RangeRequest, type RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import { rangePieces } from "./range-stream.ts";
+import { rangePieces, RANGE_STREAM_MESSAGE_BYTES } from "./range-stream.ts";
 import {
   bytesOf,
   putRequest,

@@ -11,7 +11,6 @@
  * - Together the pieces contain the response of Range. The last piece has the header, `more` and
  *   `count`.
  */
-import { RANGE_STREAM_FIRST_KEYS, RANGE_STREAM_MESSAGE_BYTES } from "../../../base/limits.ts";
 import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.ts";
 import {
   type RangeRequest,
@@ -20,6 +19,15 @@ import {
 import type { EncodedRange } from "../../../storage/mvcc/range/range-query.ts";
 import type { EncodedRangePiece } from "../contract.ts";
 import { revisionHeader } from "./encoded-responses.ts";
+
+/** One message of a streamed range has about this many bytes of key-values. */
+export const RANGE_STREAM_MESSAGE_BYTES = 512 * 1024;
+
+/**
+ * The number of keys in the first message of a streamed range. The size of the key-values is not
+ * known yet at that point.
+ */
+const RANGE_STREAM_FIRST_KEYS = 16;
 
 /** The most keys in a piece. With more, their bookkeeping would need more memory than their data. */
 const PIECE_KEYS_MAX = 4_096;

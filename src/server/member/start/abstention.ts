@@ -27,16 +27,26 @@
  * The only voter of a cluster ends its abstention at once, because no leader can repair its log.
  */
 import { describeError } from "../../../base/errors.ts";
-import {
-  DAMAGED_END_VOTE_ANY_TIMEOUTS,
-  DAMAGED_END_VOTE_SOME_TIMEOUTS,
-} from "../../../base/limits.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import { MessageType, type Message } from "../../../base/proto/raft.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
 import { type DamagedEnd, removeDamagedEnd } from "./damaged-end.ts";
+
+/**
+ * A member whose WAL has a damaged end may have lost entries, so it withholds votes at first
+ * (docs/decisions/recovery.md#a-damaged-end). After this many election timeouts without a leader,
+ * it votes for members that may have the lost entries. By then, undamaged members have had ten
+ * chances to win an election.
+ */
+const DAMAGED_END_VOTE_SOME_TIMEOUTS = 10;
+
+/**
+ * After this many election timeouts, such a member votes for any member. It assumes that the
+ * members with the lost entries will not return, or that no member ever had those entries.
+ */
+const DAMAGED_END_VOTE_ANY_TIMEOUTS = 30;
 
 export interface AbstentionDependencies {
   readonly disk: Disk;

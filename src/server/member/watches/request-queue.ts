@@ -8,9 +8,14 @@
  * The queue is bounded. When it is half full, the receiver is asked to stop reading requests. If it
  * overflows nevertheless, the stream ends.
  */
-import { WATCH_REQUESTS_WAITING_MAX } from "../../../base/limits.ts";
 import { RequestError } from "../errors.ts";
 import type { WatchStreamReceiver } from "./watch-contract.ts";
+
+/**
+ * This many requests of one watch stream may wait until the member has applied the entry that
+ * created the caller's token.
+ */
+const WATCH_REQUESTS_WAITING_MAX = 1_000;
 
 /** Carries out a request. Returns a promise if the request has not ended yet. */
 type RunRequest = () => void | Promise<void>;

@@ -7,11 +7,7 @@
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { describeError } from "../../../base/errors.ts";
-import {
-  SNAPSHOT_RESPONSE_TIMEOUT_MS,
-  SNAPSHOT_SLICE_BYTES,
-  SNAPSHOT_STALL_TIMEOUT_MS,
-} from "../../../base/limits.ts";
+import { kibibytes } from "../../../base/units.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Message } from "../../../base/proto/raft.ts";
@@ -23,6 +19,18 @@ import { encodeSnapshotHead } from "../wire/snapshot-head.ts";
 import type { PeerStatus } from "../peer-status.ts";
 import type { UrlPicker } from "../urls.ts";
 import type { TransportContext } from "../transport-context.ts";
+
+/**
+ * The maximum time without progress while a snapshot is sent. The receiver syncs its data
+ * meanwhile.
+ */
+const SNAPSHOT_STALL_TIMEOUT_MS = 30_000;
+
+/** The maximum time for the response after a snapshot has been sent. */
+const SNAPSHOT_RESPONSE_TIMEOUT_MS = 300_000;
+
+/** This many bytes of a snapshot are processed in one event loop iteration. */
+const SNAPSHOT_SLICE_BYTES = kibibytes(256);
 
 /** A snapshot that is being sent. */
 interface Transfer {

@@ -9,11 +9,7 @@
 import type { Socket } from "node:net";
 import { plainBytes } from "../../../base/binary/bytes.ts";
 import { describeError } from "../../../base/errors.ts";
-import {
-  ENTRIES_BYTES_MAX,
-  PEER_DIAL_PAUSE_MS,
-  PEER_RESPONSE_BYTES_MAX,
-} from "../../../base/limits.ts";
+import { ENTRIES_BYTES_MAX, PEER_RESPONSE_BYTES_MAX } from "../../../base/limits.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import type { Message } from "../../../base/proto/raft.ts";
 import { AppendDecoder } from "../wire/append-stream.ts";
@@ -34,6 +30,9 @@ import { STREAM_NAMES, type StreamKind } from "./stream-writer.ts";
 import { CONNECTION_AGE_MS_MAX } from "../timeouts.ts";
 import type { UrlPicker } from "../urls.ts";
 import type { TransportContext } from "../transport-context.ts";
+
+/** Pause between two attempts to open the same stream, as in etcd. */
+const PEER_DIAL_PAUSE_MS = 100;
 
 interface Connection {
   readonly url: string;

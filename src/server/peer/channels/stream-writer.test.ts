@@ -2,13 +2,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { concatBytes } from "../../../base/binary/bytes.ts";
-import { STREAM_PART_BYTES } from "../../../base/limits.ts";
 import { NodeClock } from "../../../base/platform/node/clock.ts";
 import { makeMessage, type Message, MessageType } from "../../../base/proto/raft.ts";
 import type { ResponseStream } from "../../../net/http/response-stream.ts";
 import { MessageDecoder } from "../wire/message-stream.ts";
 import type { PeerStatus } from "../peer-status.ts";
-import { StreamWriter } from "./stream-writer.ts";
+import { StreamWriter, STREAM_PART_BYTES } from "./stream-writer.ts";
 import { peerTimeouts } from "../timeouts.ts";
 import type { TransportContext } from "../transport-context.ts";
 

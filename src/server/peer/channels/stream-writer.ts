@@ -16,12 +16,7 @@
 import { WireWriter } from "../../../base/binary/wire.ts";
 import { describeError } from "../../../base/errors.ts";
 import { kibibytes } from "../../../base/units.ts";
-import {
-  STREAM_BYTES_MAX,
-  STREAM_MESSAGES_MAX,
-  STREAM_PART_BYTES,
-  STREAM_WRITE_BYTES,
-} from "../../../base/limits.ts";
+import { STREAM_BYTES_MAX, STREAM_MESSAGES_MAX, STREAM_WRITE_BYTES } from "../../../base/limits.ts";
 import type { ResponseStream } from "../../../net/http/response-stream.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import { type Message, MessageType } from "../../../base/proto/raft.ts";
@@ -29,6 +24,12 @@ import { AppendEncoder } from "../wire/append-stream.ts";
 import { LINK_HEARTBEAT, MessageEncoder, type StreamEncoder } from "../wire/message-stream.ts";
 import type { PeerStatus } from "../peer-status.ts";
 import type { TransportContext } from "../transport-context.ts";
+
+/**
+ * At most this many bytes of uncommitted entries are sent to a follower in one event loop
+ * iteration. It is the initial size of Linux's receive buffer, which does not always grow.
+ */
+export const STREAM_PART_BYTES = kibibytes(128);
 
 /** The append stream carries only appends. The message stream can carry any message. */
 export type StreamKind = "append" | "message";

@@ -6,7 +6,6 @@
  * whole body has arrived: all of its `Content-Length`, or the last chunk of a chunked body.
  */
 import { describeError } from "../../../base/errors.ts";
-import { SNAPSHOTS_RECEIVED_MAX } from "../../../base/limits.ts";
 import { MessageType } from "../../../base/proto/raft.ts";
 import { BodyStalled } from "../../../net/http/body-errors.ts";
 import type { HttpRequest } from "../../../net/http/messages.ts";
@@ -16,6 +15,12 @@ import { assertValidMessage } from "../wire/message-checks.ts";
 import { RejectedRequest, type SenderChecks } from "./request-checks.ts";
 import { type SnapshotHead, SnapshotHeadDecoder } from "../wire/snapshot-head.ts";
 import type { TransportContext } from "../transport-context.ts";
+
+/**
+ * This many snapshots may be received at the same time. One comes from the leader, and the others
+ * from previous leaders.
+ */
+const SNAPSHOTS_RECEIVED_MAX = 4;
 
 export class SnapshotReceiver {
   readonly #context: TransportContext;

@@ -6,10 +6,16 @@
  */
 import { WireReader } from "../../../base/binary/wire.ts";
 import { kibibytes } from "../../../base/units.ts";
-import { PEER_MESSAGE_ENTRIES_MAX, RAFT_TERM_MAX } from "../../../base/limits.ts";
+import { PEER_MESSAGE_ENTRIES_MAX } from "../../../base/limits.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import { isLocalMessage, type Message, MessageType } from "../../../base/proto/raft.ts";
 import { PeerError } from "../errors.ts";
+
+/**
+ * No cluster reaches this term, so a message with a higher term is an attack. The limit is half of
+ * 2^53, so that elections cannot raise an accepted term beyond the safe integers.
+ */
+const RAFT_TERM_MAX = 2 ** 52;
 
 /** A message of up to this size cannot exceed the limit on entries, so they are not counted. */
 const UNCOUNTED_BYTES_MAX = kibibytes(256);

@@ -9,7 +9,10 @@
  * A token bucket tells the two cases apart: each prompt commit takes a token, and time refills the
  * bucket.
  */
-import { BATCH_INTERVAL_MS, BUSY_BATCH_INTERVAL_MS } from "../../../base/limits.ts";
+import { BATCH_INTERVAL_MS } from "../../../base/limits.ts";
+
+/** The interval between commits under steady writes, unless an interval is configured. */
+const BUSY_BATCH_INTERVAL_MS = 1_000;
 
 /** After a calm period, this many batches in a row are committed promptly. */
 const TOKENS_MAX = 30;

@@ -16,11 +16,25 @@
  * on, `failure` is set and no commit starts.
  */
 import { describeError, invariant } from "../../../base/errors.ts";
-import { BATCH_BYTES_MAX, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../../base/limits.ts";
+import { BATCH_WRITES_MAX } from "../../../base/limits.ts";
 import type { Clock, Timer } from "../../../base/platform/clock.ts";
+import { mebibytes } from "../../../base/units.ts";
 import { CommitPace } from "./commit-pace.ts";
 import { BackendError } from "../errors.ts";
 import type { OpenBatch } from "./open-batch.ts";
+
+/**
+ * A batch is also committed at this size. etcd counts only the writes, but 10,000 large writes
+ * would take gigabytes of memory.
+ */
+const BATCH_BYTES_MAX = mebibytes(4);
+
+/**
+ * This many full batches may wait for a running commit. Beyond that, applying entries pauses.
+ * Otherwise the pending writes would grow without a limit when `db` is slower than the WAL, or when
+ * a long WAL is replayed.
+ */
+const BATCHES_QUEUED_MAX = 4;
 
 export interface CommitOptions {
   /**

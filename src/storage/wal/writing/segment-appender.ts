@@ -9,7 +9,7 @@
  * The caller must wait for each method before it calls the next, and must stop after an error.
  */
 import { describeError } from "../../../base/errors.ts";
-import { SEGMENT_BYTES, SLOW_FSYNC_MS } from "../../../base/limits.ts";
+import { SEGMENT_BYTES } from "../../../base/limits.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
 import type { Entry, HardState } from "../../../base/proto/raft.ts";
@@ -21,6 +21,12 @@ import type { LockedSegments } from "./locked-segments.ts";
 import type { WalDependencies, WalOptions } from "../options.ts";
 import { segmentName } from "../segment-names.ts";
 import { SegmentPipeline } from "./segment-pipeline.ts";
+
+/**
+ * An fsync that takes longer is logged as a warning, as in etcd. With such delays, clusters lose
+ * their leaders.
+ */
+const SLOW_FSYNC_MS = 1_000;
 
 /**
  * The buffer is written when it has this many bytes. Encoding them takes about 4 ms, and the write

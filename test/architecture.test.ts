@@ -48,7 +48,10 @@ test("the check finds each kind of forbidden import", () => {
   assert.match(problemsOf({ "src/raft/a.ts": ["src/storage/wal/b.ts"] }), /no such arrow/);
   // The module `host` builds on raft through `server/member`, but its area has no arrow to raft.
   assert.match(problemsOf({ "src/host/a.ts": ["src/raft/b.ts"] }), /no such arrow/);
-  assert.match(problemsOf({ "src/testing/a.ts": ["src/cli/b.ts"] }), /no such arrow/);
+  assert.match(problemsOf({ "src/testing/a.ts": ["src/cli/io/b.ts"] }), /no such arrow/);
+  assert.match(problemsOf({ "src/cli/io/a.ts": ["src/tools/top/b.ts"] }), /no such arrow/);
+  assert.match(problemsOf({ "src/tools/top/a.ts": ["src/cli/print/b.ts"] }), /does not build on/);
+  assert.match(problemsOf({ "src/tools/wal/a.ts": ["src/tools/undo/b.ts"] }), /does not build on/);
   assert.match(
     problemsOf({ "src/storage/wal/a.ts": ["src/storage/bolt/b.ts"] }),
     /does not build on/,
@@ -97,7 +100,9 @@ test("pure modules import none of Node's modules that can do I/O", () => {
 });
 
 /** The command runs in a process of its own, and the client follows its program's time. */
-const USES_GLOBAL_TIME = /^src\/(cli|client(?!\/etcd3\/)|net\/channel)\//;
+const USES_GLOBAL_TIME = new RegExp(
+  "^src/(main|cli|config|client(?!/etcd3/)|net/channel|tools/(\\w+/command|archive|autopilot|certificates|db|recover|wal))/",
+);
 
 /**
  * `etcd3/options.ts` reads the clock with which its caller has computed a deadline.

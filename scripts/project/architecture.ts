@@ -18,8 +18,8 @@ export interface Module {
 const ARROW = /^ +(\w+) --> ([\w &]+)$/gm;
 const MODULE_ROW = /^\| `([\w/-]+)\/` +\| (yes|no) +\|([^|]*)\|/gm;
 
-/** These areas need no arrows: they may import all other areas, but not each other. */
-const TOP_AREAS = new Set(["cli", "testing"]);
+/** These areas may import all areas that a path of arrows leads to. */
+const TOP_AREAS = new Set(["main", "tools", "cli", "config", "readers", "testing"]);
 
 export class Architecture {
   readonly modules = new Map<string, Module>();
@@ -56,8 +56,14 @@ export class Architecture {
   hasArrow(from: string, to: string): boolean {
     const [fromArea, toArea] = [areaOf(from), areaOf(to)];
     if (toArea === fromArea || toArea === "base") return true;
-    if (TOP_AREAS.has(fromArea)) return !TOP_AREAS.has(toArea);
-    return this.#arrows.get(fromArea)?.includes(toArea) ?? false;
+
+    const targets = new Set(this.#arrows.get(fromArea));
+    if (!TOP_AREAS.has(fromArea)) return targets.has(toArea);
+    // The loop also visits the areas that it adds.
+    for (const target of targets) {
+      for (const next of this.#arrows.get(target) ?? []) targets.add(next);
+    }
+    return targets.has(toArea);
   }
 
   /** Returns the modules that a module builds on, directly or through other modules. */

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Build } from "../test/released/build.ts";
+import { Build } from "../test/upgrade/build.ts";
 import { PROJECT, type ServerBinary, serverNamed } from "../test/support/binaries.ts";
 import { all, Cluster } from "../test/support/cluster.ts";
 import { exactCpuSeconds } from "../test/support/process-stats.ts";

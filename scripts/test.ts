@@ -110,7 +110,7 @@ function chosenJobLimits(): JobLimits | undefined {
 function selectFiles(allFiles: readonly TestFile[]): TestFile[] {
   const offered = allFiles.filter(({ suite }) => {
     if (flags.suite !== undefined) return suite === flags.suite;
-    // The tests of `test/peers/` need programs that only their own command is given.
+    // The suite `peers` needs programs that only its own command is given.
     return flags.list || suite !== "peers";
   });
   const selected = new Set(filters.length === 0 ? offered : []);

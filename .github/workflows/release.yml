@@ -37,7 +37,7 @@ jobs:
       - run: npm audit --package-lock-only --audit-level=moderate
       - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
       - run: npm run package -- --arm64
-      - run: npm run test:packages && scripts/test-packages.sh arm64
+      - run: npm run test:packages && scripts/test/packages.sh arm64
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: packages

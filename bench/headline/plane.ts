@@ -34,7 +34,7 @@ export interface PlaneFigures {
 function kubernetesPrograms(): string {
   const programs = process.env["WALNUT_KUBERNETES_DIR"] ?? join(PROJECT, ".cache/kubernetes/bin");
   if (!existsSync(join(programs, "kube-scheduler"))) {
-    execFileSync(join(PROJECT, "scripts/install-kubernetes.sh"), { stdio: "inherit" });
+    execFileSync(join(PROJECT, "scripts/install/kubernetes.sh"), { stdio: "inherit" });
   }
   return programs;
 }

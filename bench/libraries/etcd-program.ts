@@ -1,6 +1,6 @@
 /**
  * Builds `etcd/main.go` with the Go compiler and the packages that
- * `scripts/install-etcd-packages.sh` has unpacked.
+ * `scripts/install/etcd-packages.sh` has unpacked.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync } from "node:fs";
@@ -14,7 +14,7 @@ import { PROJECT } from "../../packaging/release.ts";
 export function buildEtcdProgram(packagesFolder: string): string {
   if (!existsSync(join(packagesFolder, ".complete"))) {
     throw new Error(
-      `${packagesFolder} does not have etcd's packages: run scripts/install-etcd-packages.sh`,
+      `${packagesFolder} does not have etcd's packages: run scripts/install/etcd-packages.sh`,
     );
   }
   // Debian's directories lack the `v3` of etcd's import paths. Go accepts that only for a module

@@ -4,7 +4,7 @@
  *
  *     npm run bench -- libraries [--only wal,snap,bolt,raft] [--rounds 5] [--packages DIR]
  *
- * It needs `scripts/install-etcd-packages.sh`; `--packages` names the directory that was given to
+ * It needs `scripts/install/etcd-packages.sh`; `--packages` names the directory that was given to
  * that script. Each job runs in a new process, so Walnut's figures include V8's compilers. Each
  * side reads the files that the other has written.
  */

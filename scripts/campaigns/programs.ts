@@ -220,7 +220,7 @@ export const CAMPAIGNS: Readonly<Record<string, Program>> = {
   ),
   applications: program(
     "test/campaigns/hosts/applications/main.ts",
-    "fails each member under Patroni, Vault and others; needs scripts/install-applications.sh",
+    "fails each member under Patroni, Vault and others; needs scripts/install/applications.sh",
     "7 min",
   ),
   "blocked-host": program(
@@ -303,7 +303,7 @@ export const CAMPAIGNS: Readonly<Record<string, Program>> = {
   ),
   chart: program(
     "node --test --test-timeout=480000 test/campaigns/chart/chart.ts test/campaigns/chart/values.ts",
-    "checks the Helm chart; needs scripts/install-kubernetes.sh --promtool",
+    "checks the Helm chart; needs scripts/install/kubernetes.sh --promtool",
   ),
   pods: program(
     "test/campaigns/chart/pods/main.ts",
@@ -331,7 +331,7 @@ export const BENCHMARKS: Readonly<Record<string, Program>> = {
   ),
   libraries: program(
     "bench/libraries/main.ts",
-    "the log, snapshot files, bolt and raft beside etcd's own packages; needs scripts/install-etcd-packages.sh",
+    "the log, snapshot files, bolt and raft beside etcd's own packages; needs scripts/install/etcd-packages.sh",
     "6 min",
   ),
   backup: program("bench/backup.ts", "throughput with a backup, and a restore", "over 15 min"),

@@ -7,7 +7,7 @@
 #   LAG             seconds for which DNS answers, ConfigMaps and Secrets may be out of date; default: 30
 #   STORE_VERSION   the version of etcd for which kubeadm writes the static pod's flags; default: kubeadm's own
 #
-# Needs root, cgroup v1, and in PATH: nft, ip, jq, curl and the programs of scripts/install-kubelet.sh.
+# Needs root, cgroup v1, and in PATH: nft, ip, jq, curl and the programs of scripts/install/kubelet.sh.
 # The node has namespaces of its own and no route out. Its control groups are below the caller's. Logs stay in $DIR/log.
 set -euo pipefail
 : "${DIR:?}" "${IMAGE:?}" "${K8S_BIN:?}" "${CNI_BIN:?}" "${LAG:=30}" "${1:?a command}"

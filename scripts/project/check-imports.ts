@@ -1,6 +1,6 @@
 /**
  * Checks the imports of the sources against `docs/architecture.md`. Imports of types and dynamic
- * imports count like all others. `test/architecture.test.ts` runs this check.
+ * imports count like all others. `test/project/architecture.test.ts` runs this check.
  */
 import { globSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";

@@ -1,6 +1,5 @@
 /**
- * Lists the names that the package exports, with their kinds and documentation, for
- * `generate-reference.ts`.
+ * Lists the names that the package exports, with their kinds and documentation, for `reference.ts`.
  *
  * It reads the sources with patterns. These assume only that each export starts a line, and that a
  * doc comment ends on the line above its declaration. The formatter ensures both.

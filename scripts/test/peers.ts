@@ -1,11 +1,11 @@
 /**
- * Runs the tests of `test/peers/`, which need real etcd 3.6 and 3.7. No suite of Debian has these
- * versions, so CI leaves the tests out.
+ * Runs the suite `peers`, which needs real etcd 3.6 and 3.7. No suite of Debian has these versions,
+ * so CI leaves the tests out.
  *
  *     npm run test:peers -- DIR [FILE ...]
  *
- * DIR has the directories 3.6 and 3.7, each with etcd, etcdctl and etcdutl. FILE is the beginning
- * of a file's name, such as `upgrade`.
+ * DIR has the directories 3.6 and 3.7, each with etcd, etcdctl and etcdutl. FILE is a part of a
+ * file's path, such as `upgrade`.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -24,10 +24,9 @@ if (missing.length > 0) {
 }
 
 const runner = join(import.meta.dirname, "../test.ts");
-const filters = names.map((name) => `test/peers/${name}`);
 const { status } = spawnSync(
   process.execPath,
-  [runner, "--suite", "peers", "--fail-on-skip", ...filters],
+  [runner, "--suite", "peers", "--fail-on-skip", ...names],
   { env: { ...process.env, WALNUT_PEERS_DIR: resolve(directory) }, stdio: "inherit" },
 );
 process.exit(status ?? 1);

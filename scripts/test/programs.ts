@@ -51,18 +51,19 @@ const etcdOf = (suite: string): string =>
 
 const REFERENCE_PATCH = 30;
 
-/** The files of `test/compat/` that compare answers which are different in 3.5.33. */
-const NEED_NO_LATER_PATCH = ["auth", "gateway", "maintenance", "metrics", "peer"];
-
-/** The same for 3.5.16. */
+/** The test files that compare responses which are different in 3.5.16 and in 3.5.33. */
+const NEED_THE_PATCH = [
+  "test/server/api/auth.core.test.ts",
+  "test/server/api/gateway.core.test.ts",
+  "test/server/api/metrics.compat.test.ts",
+  "test/server/cluster/peer.compat.test.ts",
+];
+const NEED_NO_LATER_PATCH = [...NEED_THE_PATCH, "test/server/api/maintenance.compat.test.ts"];
 const NEED_NO_EARLIER_PATCH = [
-  "auth",
-  "check-switch",
-  "gateway",
-  "metrics",
-  "peer",
-  "transport",
-  "watch",
+  ...NEED_THE_PATCH,
+  "test/server/api/watch.core.test.ts",
+  "test/server/transport/transport.compat.test.ts",
+  "test/tools/switch/check-switch.compat.test.ts",
 ];
 
 /**
@@ -74,9 +75,8 @@ export function filesForOtherPatch(): { paths: string[]; reason: string } {
   const patch = Number(/^etcd Version: 3\.5\.(\d+)/.exec(stdout ?? "")?.[1] ?? REFERENCE_PATCH);
   if (patch === REFERENCE_PATCH) return { paths: [], reason: "" };
 
-  const names = patch > REFERENCE_PATCH ? NEED_NO_LATER_PATCH : NEED_NO_EARLIER_PATCH;
   return {
-    paths: names.map((name) => `test/compat/${name}.test.ts`),
+    paths: patch > REFERENCE_PATCH ? NEED_NO_LATER_PATCH : NEED_NO_EARLIER_PATCH,
     reason: `it compares with etcd 3.5.${REFERENCE_PATCH}, and 3.5.${patch} is installed`,
   };
 }
@@ -90,8 +90,8 @@ export function installCommands({ etcd = [], packages = [], seaweedfs, qemu }: N
   const commands: string[] = [];
 
   const weed = process.env["WALNUT_WEED"] ?? join(CACHE, "seaweedfs/bin/weed");
-  if (seaweedfs && !existsSync(weed)) commands.push("scripts/install-seaweedfs.sh");
-  if (qemu && !existsSync(join(CACHE, "qemu/.complete"))) commands.push("scripts/install-qemu.sh");
+  if (seaweedfs && !existsSync(weed)) commands.push("scripts/install/seaweedfs.sh");
+  if (qemu && !existsSync(join(CACHE, "qemu/.complete"))) commands.push("scripts/install/qemu.sh");
 
   const missingSuites = etcd.filter((suite) => !existsSync(etcdOf(suite)));
   if (missingSuites.length > 0) {

@@ -5,12 +5,11 @@ import { Architecture } from "../project/architecture.ts";
 import type { Needs } from "./programs.ts";
 import type { JobLimits } from "./queue.ts";
 
-export type SuiteName = "peers" | "cluster" | "compat" | "long" | "basic";
+export type SuiteName = "peers" | "cluster" | "compat" | "core" | "long" | "basic";
 
 export interface Suite {
   readonly command: string;
   readonly about: string;
-  readonly directories: readonly string[];
   /**
    * More processes run than there are cores, because tests often wait. Few run where members need
    * their quorum in time.
@@ -34,24 +33,22 @@ export interface TestFile {
 const DIRECTORIES = ["src", "sim", "test", "bench", "packaging"];
 
 /**
- * `NAME.SUITE.test.ts` belongs to that suite in any directory. `NAME.alone.test.ts` measures or
- * changes its process as a whole, and so gets a process of its own.
+ * `NAME.SUITE.test.ts` belongs to that suite, and a file without such a tag to `basic`. So does
+ * `NAME.alone.test.ts`, which measures or changes its process as a whole, and gets one of its own.
  */
 const TAG = /\.([a-z]+)(?=\.test\.ts$)/;
 
-/** A file without a tag belongs to the first suite that has one of its directories. */
+/** `.ci/run` runs `basic`, `long` and `core`. `.ci/run release` adds `compat` and `cluster`. */
 export const SUITES: Readonly<Record<SuiteName, Suite>> = {
   peers: {
     command: "npm run test:peers -- DIR",
     about: "with real etcd 3.6 and 3.7",
-    directories: ["test/peers/"],
     jobs: [2, 2],
     needs: { etcd: ["trixie", "sid"] },
   },
   cluster: {
     command: "npm run test:cluster",
     about: "clusters of processes, with real etcd",
-    directories: ["test/cluster/"],
     jobs: [2, 3],
     needs: {
       etcd: ["trixie", "sid", "bookworm"],
@@ -69,8 +66,7 @@ export const SUITES: Readonly<Record<SuiteName, Suite>> = {
   },
   compat: {
     command: "npm run test:only -- --suite compat",
-    about: "all that need real etcd or another program",
-    directories: ["test/compat/", "test/faults/", "test/campaigns/", "test/released/"],
+    about: "all others that need real etcd, npm or another program",
     jobs: [3, 5],
     needs: {
       etcd: ["trixie", "sid", "bookworm"],
@@ -95,17 +91,36 @@ export const SUITES: Readonly<Record<SuiteName, Suite>> = {
       ],
     },
   },
+  core: {
+    command: "npm run test:only -- --suite core",
+    about: "one test with real programs for each kind of fault",
+    jobs: [2, 3],
+    needs: {
+      etcd: ["trixie", "sid", "bookworm"],
+      seaweedfs: true,
+      packages: [
+        "age",
+        "bsdutils",
+        "curl",
+        "faketime",
+        "iproute2",
+        "nftables",
+        "openssl",
+        "strace",
+        "util-linux",
+        "xz-utils",
+      ],
+    },
+  },
   long: {
     command: "npm run test:only -- --suite long",
-    about: "the command, whole simulated clusters, the packed package, hostile HTTP/2 clients",
-    directories: ["test/cli/", "test/package/", "test/embed/", "test/grpc/", "sim/cluster/"],
+    about: "the slower tests that need only Node",
     jobs: [3, 5],
     needs: {},
   },
   basic: {
     command: "npm test",
-    about: "all that need only Node",
-    directories: DIRECTORIES,
+    about: "the quick tests that need only Node",
     jobs: [3, 5],
     needs: {},
   },
@@ -130,17 +145,14 @@ export function findTestFiles(root: string): TestFile[] {
 }
 
 function suiteOf(path: string, tag: string | undefined): SuiteName {
-  const names = Object.keys(SUITES) as SuiteName[];
-  if (tag === undefined || tag === "alone") {
-    return names.find((name) => SUITES[name].directories.some((start) => path.startsWith(start)))!;
-  }
+  if (tag === undefined || tag === "alone") return "basic";
+  const names = Object.keys(SUITES);
   if (isSuiteName(tag)) return tag;
   throw new Error(`${path}: replace '${tag}' in its name with one of alone, ${names.join(", ")}`);
 }
 
 /** Returns the directory of the module that a unit test belongs to. */
 function moduleOf(architecture: Architecture, path: string): string | undefined {
-  if (path.startsWith("sim/cluster/")) return "sim/cluster/";
   if (path.startsWith("sim/")) return "sim/";
   const module = architecture.moduleOf(path);
   return module === undefined ? undefined : `src/${module.name}/`;

@@ -58,7 +58,7 @@ const LARGE_HEAP_FLAGS = [
 ];
 
 /** These tests run many members in their own process, and do not measure its memory. */
-const RUNS_MANY_MEMBERS = /^(?:sim\/cluster\/|test\/campaigns\/(?:mishaps|repair)\.)/;
+const RUNS_MANY_MEMBERS = /^(?:sim\/cluster\/|test\/campaigns\/recovery\/(?:mishaps|repair)\.)/;
 
 export async function runBatch(
   batch: Batch,

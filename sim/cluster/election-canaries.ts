@@ -1,6 +1,6 @@
 /**
  * Bugs in elections. Raft's search over schedules must find each of them by what a client sees
- * (`schedules.test.ts`).
+ * (`schedules.long.test.ts`).
  */
 import type { Canary } from "./canary.ts";
 

@@ -124,7 +124,7 @@ export class Operator {
     const { memberId } = machine;
     const voters =
       this.#cluster.serving[0]?.process?.member?.observe().confState.voters.length ?? 0;
-    // Two voters become one only by an earlier change that arrives late. `last-voter.test.ts` and
+    // Two voters become one only by an earlier change that arrives late. `last-voter.long.test.ts` and
     // the runs with autopilot do it on purpose.
     if (memberId === undefined || voters < 3) return false;
     // A member with a corrupted disk counts as lost: no intact one is removed before it is

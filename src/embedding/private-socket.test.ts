@@ -1,6 +1,6 @@
 /**
- * Where the directory of the socket is made. `test/embed/private-socket.test.ts` has the member on
- * it.
+ * Where the directory of the socket is made. `test/embedding/private-socket.long.test.ts` has the
+ * member on it.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";

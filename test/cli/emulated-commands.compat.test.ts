@@ -1,12 +1,12 @@
 /**
  * The commands and flags of etcdctl and etcdutl 3.6 and 3.7, on one member.
- * `test/peers/commands*.test.ts` compare them with the real ones.
+ * `commands*.peers.test.ts` compare them with the real ones.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import test from "node:test";
 import { until } from "../../src/base/test-support/until.ts";
-import { line, runInProcess, type CommandOutput } from "../compat/command-lines.ts";
+import { line, runInProcess, type CommandOutput } from "./command-lines.ts";
 import { CHEAP_PASSWORDS } from "../support/auth.ts";
 import { reference, skipReason, walnut } from "../support/binaries.ts";
 import { TestServers } from "../support/servers.ts";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import test, { type TestContext } from "node:test";
 import { storeIn } from "../support/archiver-process.ts";
 import { Walnut } from "../../src/embedding/exports.ts";
-import { runInProcess } from "../compat/command-lines.ts";
+import { runInProcess } from "./command-lines.ts";
 import { walnut } from "../support/binaries.ts";
 import { freePort } from "../support/ports.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Hosts that forbid or lack something: Walnut serves, or its error names the cause.
- * `test/release/executable.ts` has the cases of the executable.
+ * `test/packaging/system/executable.ts` has the cases of the executable.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

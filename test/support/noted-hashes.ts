@@ -2,7 +2,7 @@
  * A load of all kinds of requests on a server, during which its HashKV is noted at certain
  * revisions: what a replay of its log must give.
  */
-import { nextRequest } from "../compat/requests.ts";
+import { nextRequest } from "../server/api/requests.ts";
 import { AuthAdmin } from "./auth.ts";
 import { asBytes, CallError, METHODS, revisionOf, type EtcdClient, type Method } from "./client.ts";
 import { decode, encode, type Message } from "./messages.ts";

@@ -25,7 +25,7 @@ const OUTPUT_LENGTH_MAX = 8000;
  */
 export function skipWithoutSeaweedfs(): string | false {
   if ((process.env["CI"] ?? "") !== "" || existsSync(WEED)) return false;
-  return "SeaweedFS is not there: run 'scripts/install-seaweedfs.sh'";
+  return "SeaweedFS is not there: run 'scripts/install/seaweedfs.sh'";
 }
 
 /** Its start takes some seconds, so the tests of a file share one, each with a prefix of its own. */

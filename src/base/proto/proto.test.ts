@@ -312,7 +312,7 @@ test("the generated code matches the definitions", () => {
   const root = join(import.meta.dirname, "../../..");
   const scratch = mkdtempSync(join(tmpdir(), "walnut-proto-test-"));
   try {
-    execFileSync(process.execPath, [join(root, "scripts", "generate-proto.ts"), scratch]);
+    execFileSync(process.execPath, [join(root, "scripts/generate/proto.ts"), scratch]);
     const committed = join(root, "src", "base", "proto", "generated");
     const list = (directory: string): string[] =>
       readdirSync(directory, { recursive: true })

@@ -1,6 +1,6 @@
 /**
- * The client moves on from members that cannot serve. `test/embed/client-failover.test.ts` has real
- * members.
+ * The client moves on from members that cannot serve. `test/embedding/client-failover.long.test.ts`
+ * has real members.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

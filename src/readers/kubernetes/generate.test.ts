@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 
-const SCRIPT = join(import.meta.dirname, "../../../scripts/generate-kubernetes.ts");
+const SCRIPT = join(import.meta.dirname, "../../../scripts/generate/kubernetes.ts");
 
 const META = {
   "k8s.io/apimachinery/pkg/apis/meta/v1/generated.proto":

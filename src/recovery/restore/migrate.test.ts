@@ -1,6 +1,6 @@
 /**
  * On a simulated disk. The texts are those of etcdutl 3.6.14 and 3.7.1, with which
- * `test/peers/commands-files.test.ts` compares.
+ * `test/cli/commands-files.peers.test.ts` compares.
  */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";

@@ -1,5 +1,5 @@
 /**
- * On a simulated disk, with a power failure at every operation. `test/compat/restore.test.ts`
+ * On a simulated disk, with a power failure at every operation. `test/cli/restore.core.test.ts`
  * compares with etcdutl.
  */
 import assert from "node:assert/strict";

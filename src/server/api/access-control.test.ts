@@ -1,6 +1,6 @@
 /**
  * Access control of HTTP requests. Origins and hosts are compared with real etcd in
- * `test/compat/gateway.test.ts`.
+ * `test/server/api/gateway.core.test.ts`.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -91,7 +91,7 @@ const CHROME = {
   "user-agent":
     "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36",
 };
-/** `test/compat/web-clients.test.ts` runs the real Node and Chromium. */
+/** `test/server/transport/web-clients.compat.test.ts` runs the real Node and Chromium. */
 const NODE_FETCH = { "user-agent": "node", "accept-language": "*" };
 const WEBSOCKET = { upgrade: "websocket" };
 const REBOUND = { host: "site.example:2379" };

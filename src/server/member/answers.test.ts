@@ -1,6 +1,6 @@
 /**
  * Effects of the version that the recordings of real etcd do not show
- * (`test/compat/version-answers.ts`).
+ * (`test/server/api/version-answers.ts`).
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

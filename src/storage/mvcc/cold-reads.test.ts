@@ -1,4 +1,7 @@
-/** Reads of pages that are in no cache. `sim/cluster/slow-reads.test.ts` has those of each call. */
+/**
+ * Reads of pages that are in no cache. `sim/cluster/slow-reads.long.test.ts` has those of each
+ * call.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../base/platform/clock.ts";

@@ -25,7 +25,7 @@ import {
 } from "../../support/messages.ts";
 import { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";
 import { TestServers } from "../../support/servers.ts";
-import { nextRequest, type Request } from "../../compat/requests.ts";
+import { nextRequest, type Request } from "../../server/api/requests.ts";
 
 /** The result of a comparison without differences. */
 export interface Comparison {

@@ -38,7 +38,7 @@ import {
 import { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";
 import { TestServers, type Server } from "../../support/servers.ts";
 import { comparable, OF_ONE_MEMBER } from "./differential.ts";
-import { key, nextRequest, rangeEnd, type StoreView } from "../../compat/requests.ts";
+import { key, nextRequest, rangeEnd, type StoreView } from "../../server/api/requests.ts";
 import { WatchPair } from "./watch-differential.ts";
 
 export interface ServiceComparison {
@@ -435,7 +435,7 @@ class ComparisonRun {
     ]);
     // A member's ID is computed from its URLs and the current second, and the two servers read the
     // clock at different moments. So one could repeat the last ID while the other does not.
-    // `maintenance.test.ts` checks the answer to a repeated ID.
+    // `maintenance.compat.test.ts` checks the answer to a repeated ID.
     if (call === "MemberAdd") while (currentSecond() === this.#addedInSecond) await pause(20);
     const answers = await this.#call({
       text: `${call} ${describeMessage(message[0])}`,

@@ -21,7 +21,7 @@ import { decode, describeMessage, encode, type Message } from "../../support/mes
 import { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";
 import { TestServers } from "../../support/servers.ts";
 import { countEvents, eventsOf, type WatchStream } from "../../support/watch-stream.ts";
-import { key, nextRequest, rangeEnd, type StoreView } from "../../compat/requests.ts";
+import { key, nextRequest, rangeEnd, type StoreView } from "../../server/api/requests.ts";
 
 export interface WatchComparison {
   readonly seed: number;

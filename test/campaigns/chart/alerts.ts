@@ -1,8 +1,14 @@
-/** promtool runs the rules against the cases of `test/monitoring/alert-cases.ts`. */
+/** promtool runs the rules against the cases of `test/packaging/monitoring/alert-cases.ts`. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ALERT_CASES, HEALTHY, MINUTES, QUIET, type Series } from "../../monitoring/alert-cases.ts";
+import {
+  ALERT_CASES,
+  HEALTHY,
+  MINUTES,
+  QUIET,
+  type Series,
+} from "../../packaging/monitoring/alert-cases.ts";
 import { run } from "../../support/tools.ts";
 import { PROGRAMS } from "./helm.ts";
 

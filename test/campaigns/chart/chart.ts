@@ -2,7 +2,7 @@
  * The Helm chart, against `helm`, a real API server, `promtool` and Walnut. No pod is run:
  * `pods/main.ts` does that.
  *
- *     scripts/install-kubernetes.sh --promtool
+ *     scripts/install/kubernetes.sh --promtool
  *     npm run campaign -- chart
  */
 import assert from "node:assert/strict";
@@ -16,7 +16,7 @@ import { ALERTS_FILE } from "../../../packaging/monitoring.ts";
 import { VERSION } from "../../../packaging/release.ts";
 import { isObject } from "../../../src/base/input/json.ts";
 import { TestAuthority } from "../../../src/net/tls/test-support/authority.ts";
-import { queriesOf, selectorsIn } from "../../monitoring/files.ts";
+import { queriesOf, selectorsIn } from "../../packaging/monitoring/files.ts";
 import { PROJECT, walnut } from "../../support/binaries.ts";
 import { ControlPlane } from "../../support/control-plane.ts";
 import { metricsOf, nameOf } from "../../support/metrics-page.ts";

@@ -18,7 +18,7 @@ const missing = [
 assert.equal(
   missing.length,
   0,
-  `${PROGRAMS} lacks ${missing.join(", ")}: run scripts/install-kubernetes.sh --promtool`,
+  `${PROGRAMS} lacks ${missing.join(", ")}: run scripts/install/kubernetes.sh --promtool`,
 );
 
 /** The fields of a pod's specification that the tests read. */

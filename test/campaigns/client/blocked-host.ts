@@ -5,7 +5,7 @@
  *     npm run campaign -- blocked-host [--blocks 10] [--seconds 5] [--no-worker]
  */
 import { parseArgs } from "node:util";
-import { blockLeaders } from "../../embed/blocked-host.ts";
+import { blockLeaders } from "../../embedding/blocked-host.ts";
 
 const { values } = parseArgs({
   options: {

@@ -14,7 +14,7 @@ import { parseArgs, promisify } from "node:util";
 import { until } from "../../../src/base/test-support/until.ts";
 import { Etcd3 } from "../../../src/client/etcd3/exports.ts";
 import { Etcd, EtcdError } from "../../../src/client/exports.ts";
-import { older } from "../../cluster/versions.ts";
+import { older } from "../../server/cluster/versions.ts";
 import { serverNamed, type ServerBinary, walnut } from "../../support/binaries.ts";
 import { Cluster, type ClusterMember, eventually } from "../../support/cluster.ts";
 import { whileDiskHangs } from "../../support/hung-disk.ts";

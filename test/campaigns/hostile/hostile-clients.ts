@@ -1,8 +1,8 @@
 /**
  * Hostile clients on the client port of a member, while normal clients are served: random bytes,
- * broken frames, the scripts of `test/grpc/hostile-table.ts`, messages that are too large, deeply
- * nested transactions, keys of ten megabytes, and request headers that never end on thousands of
- * connections.
+ * broken frames, the scripts of `test/server/transport/hostile-table.ts`, messages that are too
+ * large, deeply nested transactions, keys of ten megabytes, and request headers that never end on
+ * thousands of connections.
  *
  *     npm run campaign -- hostile-clients [--server under-test] [--scale 1] [--only PART-OF-A-NAME]
  *         [--seed N]
@@ -28,8 +28,8 @@ import {
   settings,
   settingsAck,
 } from "../../../src/net/http2/test-support/peer.ts";
-import { attack } from "../../grpc/hostile.ts";
-import { HOSTILE_SCRIPTS } from "../../grpc/hostile-table.ts";
+import { attack } from "../../server/transport/hostile.ts";
+import { HOSTILE_SCRIPTS } from "../../server/transport/hostile-table.ts";
 import { PROJECT, serverNamed, type ServerBinary } from "../../support/binaries.ts";
 import { answerOf } from "../../support/child-answer.ts";
 import { EtcdClient, type Answer } from "../../support/client.ts";

@@ -1,7 +1,7 @@
 /**
- * Runs the scripts of `test/grpc/hostile-table.ts` in turns, each on a new connection, until the
- * given number of frames has been sent. The server is a separate process, and so is a regular
- * client that calls it all the time.
+ * Runs the scripts of `test/server/transport/hostile-table.ts` in turns, each on a new connection,
+ * until the given number of frames has been sent. The server is a separate process, and so is a
+ * regular client that calls it all the time.
  *
  *     nice -n 10 npm run campaign -- http2-hostile [--frames 10000000] [--only PART]
  *
@@ -17,8 +17,8 @@ import type { Readable, Writable } from "node:stream";
 import { parseArgs } from "node:util";
 import * as grpc from "@grpc/grpc-js";
 import { NODE_FLAGS } from "../../../src/cli/process/role.ts";
-import { attack, endsAs } from "../../grpc/hostile.ts";
-import { HOSTILE_SCRIPTS } from "../../grpc/hostile-table.ts";
+import { attack, endsAs } from "../../server/transport/hostile.ts";
+import { HOSTILE_SCRIPTS } from "../../server/transport/hostile-table.ts";
 import { PROJECT } from "../../support/binaries.ts";
 
 const MIB = 2 ** 20;
@@ -138,7 +138,7 @@ async function main(): Promise<void> {
   const scripts = HOSTILE_SCRIPTS.filter(({ name }) => name.includes(values.only));
   const child = spawn(
     process.execPath,
-    [...NODE_FLAGS.server, "--expose-gc", join(PROJECT, "test/grpc/hostile-server.ts")],
+    [...NODE_FLAGS.server, "--expose-gc", join(PROJECT, "test/server/transport/hostile-server.ts")],
     {
       stdio: ["pipe", "pipe", "inherit"],
     },

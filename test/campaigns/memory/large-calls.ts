@@ -1,6 +1,6 @@
 /**
  * Calls that need many times the kernel's limit of 512 MiB. No member may be killed, and no lease
- * may be lost. `test/cli/memory-limit.test.ts` has small versions.
+ * may be lost. `test/config/memory-limit.long.test.ts` has small versions.
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * The page on a backup in S3 whose store denies, fails or hangs. It needs SeaweedFS: run
- * `scripts/install-seaweedfs.sh`.
+ * `scripts/install/seaweedfs.sh`.
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { TestAuthority } from "../../../src/net/tls/test-support/authority.ts";
 import { HTML } from "../../../src/tools/explorer/test-support/sample-keys.ts";
-import { runInProcess } from "../../compat/command-lines.ts";
+import { runInProcess } from "../../cli/command-lines.ts";
 import { CHEAP_PASSWORDS } from "../../support/auth.ts";
 import { reference } from "../../support/binaries.ts";
 import { freePort } from "../../support/ports.ts";

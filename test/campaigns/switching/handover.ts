@@ -27,8 +27,8 @@ import { SeededRandom } from "../../../src/base/test-support/seeded-random.ts";
 import { assertIntact, assertNoDamageLogged, type StoredSum } from "../../support/intact.ts";
 import { chooseSeed } from "../../support/random.ts";
 import { TestServers, type MemberConfig, type Server } from "../../support/servers.ts";
-import { CARRIERS, CarryOver, type Carrier } from "../../compat/carry-over.ts";
-import { compact, filesOf, write, type Work } from "../../compat/store.ts";
+import { CARRIERS, CarryOver, type Carrier } from "../../storage/carry-over.ts";
+import { compact, filesOf, write, type Work } from "../../server/api/store.ts";
 
 export interface HandoverOptions extends Work {
   /** Servers in turn; the first one fills the directory. */

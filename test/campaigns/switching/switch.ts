@@ -11,7 +11,7 @@ import { PACKAGES } from "../../../packaging/release.ts";
 import { until } from "../../../src/base/test-support/until.ts";
 import { Client, type ClientOptions } from "../../../src/client/exports.ts";
 import { SteadyLoad } from "../cluster/backup/steady-load.ts";
-import { older } from "../../cluster/versions.ts";
+import { older } from "../../server/cluster/versions.ts";
 import { etcd, reference, type ServerBinary } from "../../support/binaries.ts";
 import { assertProblems, checkSwitch, inShell } from "../../support/check-switch.ts";
 import type { PeerTls } from "../../support/peer-tls.ts";

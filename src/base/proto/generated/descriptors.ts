@@ -1,4 +1,4 @@
-/** Made by scripts/generate-proto.ts: every message, enum and method of the definitions. */
+/** Made by scripts/generate/proto.ts: every message, enum and method of the definitions. */
 import type { EnumRow, FieldRow, MethodRow } from "../descriptor-rows.ts";
 
 export const MESSAGES: Readonly<Record<string, readonly FieldRow[]>> = {

@@ -1,6 +1,6 @@
 /**
- * Heads and bodies of HTTP/1.1 without a server. `test/compat/transport-http1.test.ts` compares the
- * results with real etcd.
+ * Heads and bodies of HTTP/1.1 without a server.
+ * `test/server/transport/transport-http1.compat.test.ts` compares the results with real etcd.
  */
 import assert from "node:assert/strict";
 import test from "node:test";

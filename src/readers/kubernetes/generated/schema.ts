@@ -1,4 +1,4 @@
-/** Made by scripts/generate-kubernetes.ts: the fields of Kubernetes' stored kinds. `../schema.ts` reads it and documents the form. */
+/** Made by scripts/generate/kubernetes.ts: the fields of Kubernetes' stored kinds. `../schema.ts` reads it and documents the form. */
 
 /** The package of each apiVersion. */
 export const PACKAGES: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 /**
- * Conversion between JSON and encoded messages. `test/compat/gateway.test.ts` compares results and
- * error texts with real etcd.
+ * Conversion between JSON and encoded messages. `test/server/api/gateway.core.test.ts` compares
+ * results and error texts with real etcd.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,6 +1,6 @@
 /**
- * Urgent work and the pages that others have queued. `sim/cluster/slow-reads.test.ts` has the calls
- * of a member.
+ * Urgent work and the pages that others have queued. `sim/cluster/slow-reads.long.test.ts` has the
+ * calls of a member.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CONTAINER } from "../../../../packaging/image/build.ts";
 import { X64 } from "../../../../packaging/release.ts";
 import { hashOf, Tree } from "../../../../packaging/tree.ts";
-import { Root } from "../../../release/root.ts";
+import { Root } from "../../../packaging/system/root.ts";
 import { reference } from "../../../support/binaries.ts";
 
 export const ETCD_IMAGE = "localhost/etcd:3.5";

@@ -1,8 +1,8 @@
 /**
  * Runs the chart's pods on a real kubelet, under continuous writes. It needs root and cgroup v1.
  *
- *     scripts/install-kubernetes.sh --promtool && scripts/install-kubelet.sh
- *     scripts/install-seaweedfs.sh && scripts/install-etcd.sh && npm run package
+ *     scripts/install/kubernetes.sh --promtool && scripts/install/kubelet.sh
+ *     scripts/install/seaweedfs.sh && scripts/install-etcd.sh && npm run package
  *     npm run campaign -- pods [SCENARIO ...] [--list] [--jobs N] [--lag SECONDS]
  *
  * Each scenario has a new node (`scripts/campaigns/real-node.sh`), and `--jobs` of them run at
@@ -62,7 +62,7 @@ function checkMachine(): void {
   }
   if (!existsSync(PACKAGES.image)) fail("there is no image: run 'npm run package'");
   if (!existsSync(join(RUNTIME, ".complete"))) {
-    fail("there is no container runtime: run scripts/install-kubelet.sh");
+    fail("there is no container runtime: run scripts/install/kubelet.sh");
   }
   for (const [program, debianPackage = program] of [
     ["ip", "iproute2"],

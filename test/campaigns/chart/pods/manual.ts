@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { stepsOf } from "../../../docs/page.ts";
+import { stepsOf } from "../../../manual/page.ts";
 import { PROJECT } from "../../../support/binaries.ts";
 
 /** The page with the chart's values, its security settings and the recipes for a dependency. */

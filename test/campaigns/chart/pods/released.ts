@@ -4,7 +4,7 @@
  */
 import { copyFileSync, cpSync, existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { Build, mustRun } from "../../../released/build.ts";
+import { Build, mustRun } from "../../../upgrade/build.ts";
 import { PROJECT } from "../../../support/binaries.ts";
 
 const COMMIT = "8d4faf13";

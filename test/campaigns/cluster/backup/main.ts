@@ -7,7 +7,7 @@
  *                                [--store seaweedfs|minio|garage|rclone] [--markers 604800]
  *         [--delay-ms 400]
  *
- * `scripts/install-stores.sh` installs the stores other than SeaweedFS. The scenarios `markers` and
+ * `scripts/install/stores.sh` installs the stores other than SeaweedFS. The scenarios `markers` and
  * `lifecycle` need `--store minio`.
  */
 import { parseArgs } from "node:util";

@@ -10,7 +10,7 @@ import { shellWord } from "../../../../src/base/display/shell-word.ts";
 import { until } from "../../../../src/base/test-support/until.ts";
 import { VERSION } from "../../../../src/host/version.ts";
 import { PREVIOUS_RELEASE } from "../../../../src/tools/doctor/cluster/checks/versions.ts";
-import { Build, mustRun } from "../../../released/build.ts";
+import { Build, mustRun } from "../../../upgrade/build.ts";
 import { PROJECT } from "../../../support/binaries.ts";
 import { NAMES, PATIENTLY, SecureSite, ShopWrites } from "../../../support/secure-site.ts";
 import type { Scenario } from "./scenario.ts";

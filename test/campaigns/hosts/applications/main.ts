@@ -7,7 +7,7 @@
  *
  * Autopilot compacts before each fault. During the fault and after it, each application must follow
  * a change in the store, and keep its locks; the table shows how many seconds it took to follow.
- * Needs `scripts/install-applications.sh`.
+ * Needs `scripts/install/applications.sh`.
  */
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync } from "node:fs";
@@ -100,7 +100,7 @@ assert.ok(names.length > 0, `the applications are ${Object.keys(APPLICATIONS).jo
 assert.ok(faults.length > 0, `the faults are ${Object.keys(FAULTS).join(", ")}`);
 assert.ok(
   existsSync(PROGRAMS),
-  "the applications are missing: run scripts/install-applications.sh",
+  "the applications are missing: run scripts/install/applications.sh",
 );
 
 test("applications follow the store and keep their locks while each member fails", async (t) => {

@@ -6,7 +6,7 @@ import { PROJECT } from "../../../support/binaries.ts";
 import { Running } from "../../../support/running.ts";
 import type { SecureSite } from "../../../support/secure-site.ts";
 
-/** `scripts/install-applications.sh` fills this folder. */
+/** `scripts/install/applications.sh` fills this folder. */
 export const PROGRAMS = join(PROJECT, ".cache", "applications");
 
 export type Suite = "bookworm" | "sid";

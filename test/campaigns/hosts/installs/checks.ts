@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isFromBrowser } from "../../../../src/net/http/browsers.ts";
 import { startEtcd } from "../../../../src/testing/exports.ts";
 import { freePort } from "../../../support/ports.ts";
-import { writeReadmeExample } from "../../../package/readme-example.ts";
+import { writeReadmeExample } from "../../../packaging/npm/readme-example.ts";
 import type { Project } from "./project.ts";
 import { checkSecureCluster } from "./secure-cluster.ts";
 import type { Setup } from "./setups.ts";

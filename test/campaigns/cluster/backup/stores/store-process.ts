@@ -1,5 +1,5 @@
 /**
- * Runs an S3 server of `scripts/install-stores.sh` in a temporary folder, with none of the
+ * Runs an S3 server of `scripts/install/stores.sh` in a temporary folder, with none of the
  * machine's settings.
  */
 import { execFile, spawn, type ChildProcess } from "node:child_process";
@@ -39,7 +39,7 @@ export class StoreProcess implements Store {
   ) {
     this.#program = join(PROJECT, ".cache", "stores", "bin", name);
     if (!existsSync(this.#program)) {
-      throw new Error(`${name} is not there: run 'scripts/install-stores.sh'`);
+      throw new Error(`${name} is not there: run 'scripts/install/stores.sh'`);
     }
     const endpoint = `http://127.0.0.1:${port}`;
     this.port = port;

@@ -1,9 +1,0 @@
-/** `walnut import`, `diff` of values and the printed `undo` use only etcd's ordinary API. */
-import { describeDeployments } from "../cli/import-deployments.ts";
-import { describeRaces } from "../cli/import-races.ts";
-import { describeImport } from "../cli/import-scenarios.ts";
-import { etcd, skipReason } from "../support/binaries.ts";
-
-describeImport("etcd", () => etcd("newest"), skipReason());
-describeDeployments("etcd", () => etcd("newest"), skipReason());
-describeRaces("etcd", () => etcd("newest"), skipReason());

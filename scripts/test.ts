@@ -5,7 +5,7 @@
  * unit tests of a module share one process, all tests run on the Node that ships, and the number of
  * processes follows the load of the machine. No test runs a second time.
  */
-import { exec, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { testedNode } from "../test/support/runtime.ts";
@@ -34,7 +34,6 @@ const HELP = `usage: npm run test:only -- [OPTION ...] [FILTER ...]
   --suite NAME     Run one suite: ${Object.keys(SUITES).join(", ")}
   --except FILTER  Leave out the files that match
   --build          Build the package first, unless only unit tests run
-  --lint           Run the type check and the linters beside the tests
   --list           Print the files with their commands, and run nothing
   --jobs N[-MAX]   Run N processes at a time, and up to MAX while the CPU is idle
   --fail-on-skip   Fail if a test is skipped; this is the default where CI is set
@@ -50,7 +49,6 @@ const { values: flags, positionals: filters } = parseArgs({
     suite: { type: "string" },
     except: { type: "string" },
     build: { type: "boolean", default: false },
-    lint: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
     jobs: { type: "string" },
     "fail-on-skip": { type: "boolean", default: IS_CI },
@@ -80,17 +78,14 @@ async function main(): Promise<void> {
   if (suite !== undefined) requirePrograms(suite);
   if (flags.build) buildIfNeeded(files);
 
-  const linted = flags.lint ? lint() : undefined;
   const results = await runFiles(files, jobLimits);
-  const lintErrors = await linted;
 
   const failureLines = results.flatMap((result) => result.failureLines);
   if (failureLines.length > 0) console.log(["", "✖ failing tests:", ...failureLines].join("\n"));
   if (flags.times || IS_CI) printTimes(results, flags.times ? "all" : "slowest");
   if (suite === SUITES.basic) printOtherCommands(allFiles);
-  if (lintErrors !== undefined) console.log(`✖ npm run lint\n${lintErrors}`);
   for (const { path } of leftOut) console.log(`not run: ${path}: ${otherPatch.reason}`);
-  finish(results, lintErrors !== undefined);
+  finish(results);
 }
 
 function chosenSuite(): Suite | undefined {
@@ -143,15 +138,6 @@ function buildIfNeeded(files: readonly TestFile[]): void {
   if (status !== 0) process.exit(1);
 }
 
-/** Resolves with the output of the linters if they fail. */
-function lint(): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    exec("npm run --silent lint", { cwd: ROOT, maxBuffer: Infinity }, (error, stdout, stderr) =>
-      resolve(error === null ? undefined : stdout + stderr),
-    );
-  });
-}
-
 function runFiles(files: readonly TestFile[], jobLimits: JobLimits): Promise<BatchResult[]> {
   const node = testedNode();
   const env = environmentOfTests(node);
@@ -184,11 +170,11 @@ function environmentOfTests(node: string): NodeJS.ProcessEnv {
 }
 
 /** Prints the last line, which `.ci/run` reads, and sets the exit code. */
-function finish(results: readonly BatchResult[], hasLintErrors: boolean): void {
+function finish(results: readonly BatchResult[]): void {
   const total = (kind: "passed" | "failed" | "skipped"): number =>
     results.reduce((sum, result) => sum + result[kind], 0);
   const passed = total("passed");
-  const failed = total("failed") + (hasLintErrors ? 1 : 0);
+  const failed = total("failed");
   const skipped = total("skipped");
   console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 

@@ -1,4 +1,4 @@
-# `checks` runs the parts of .ci/run, which installs what it needs. `installs` builds and uses the package as people do on their own machines.
+# `checks` runs .ci/run, which installs what it needs. `installs` builds and uses the package as people do on their own machines.
 name: CI
 
 on:
@@ -16,10 +16,6 @@ concurrency:
 
 jobs:
   checks:
-    strategy:
-      fail-fast: false
-      matrix:
-        part: [basic, compat, cluster, packages, simulation]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
@@ -38,7 +34,7 @@ jobs:
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
-      - run: .ci/run ${{ matrix.part }}
+      - run: .ci/run
 
   installs:
     strategy:

@@ -11,7 +11,7 @@ permissions:
 jobs:
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 150
     container:
       # The image takes its libraries from this system.
       image: node:26-bookworm
@@ -33,11 +33,16 @@ jobs:
           apt-get -qq update
           apt-get -qq -y upgrade
           apt-get -qq -y install binutils-aarch64-linux-gnu qemu-user-static
-          apt-get -qq -y install curl debootstrap iproute2 lintian man-db podman procps python3 systemd
       - run: npm audit --package-lock-only --audit-level=moderate
-      - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
-      - run: npm run package -- --arm64
-      - run: npm run test:packages && scripts/test/packages.sh arm64
+      # .ci/run installs the S3 server and Kubernetes with it.
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: .ci/run release
+      # The build is reproducible, so this makes the tested packages again, beside those for arm64.
+      - run: scripts/install-arm64.sh && npm run package -- --arm64
+      - run: scripts/test/packages.sh arm64
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: packages

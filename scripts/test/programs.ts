@@ -1,7 +1,4 @@
-/**
- * The programs that tests need beside Node. Run as a command, this file prints the Debian packages
- * of the missing ones, for `.ci/run`.
- */
+/** The programs that tests need beside Node. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -33,6 +30,8 @@ const PACKAGES = {
 };
 
 export type DebianPackage = keyof typeof PACKAGES;
+
+export const ALL_PACKAGES = Object.keys(PACKAGES) as DebianPackage[];
 
 /** The programs that a suite or a campaign needs. */
 export interface Needs {
@@ -81,7 +80,7 @@ export function filesForOtherPatch(): { paths: string[]; reason: string } {
   };
 }
 
-function isMissing(name: DebianPackage): boolean {
+export function isMissing(name: DebianPackage): boolean {
   return spawnSync("/bin/sh", ["-c", PACKAGES[name]]).status !== 0;
 }
 
@@ -102,9 +101,4 @@ export function installCommands({ etcd = [], packages = [], seaweedfs, qemu }: N
   const missingPackages = packages.filter(isMissing);
   if (missingPackages.length > 0) commands.push(`apt-get install ${missingPackages.join(" ")}`);
   return commands;
-}
-
-if (import.meta.main) {
-  const allPackages = Object.keys(PACKAGES) as DebianPackage[];
-  for (const name of allPackages.filter(isMissing)) console.log(name);
 }

@@ -85,8 +85,6 @@ export function printOtherCommands(allFiles: readonly TestFile[]): void {
     const count = allFiles.filter(({ suite }) => suite === name).length;
     if (name !== "basic") printRow(command, `${count} files: ${about}`);
   }
-  printRow(
-    ".ci/run",
-    "all but test:peers; also 300 simulated clusters, a browser and the executable\n",
-  );
+  printRow(".ci/run", "the gate: npm test, long, core and 200 simulated clusters");
+  printRow(".ci/run release", "all but test:peers; also a browser, the chart and the packages\n");
 }

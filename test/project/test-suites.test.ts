@@ -165,9 +165,3 @@ test("a run of several processes prints progress, skipped tests and the output o
   assert.doesNotMatch(stdout, /✔|chatter/);
   assert.match((await runner("--verbose")).stdout, /✔ passes too/);
 });
-
-test("linters that fail, here because npm is missing, count as one failure", async (t) => {
-  const { code, stdout } = await project(t, testFilesOf({ a: 'test("a");' }))("--lint");
-  assert.equal(code, 1);
-  assert.match(stdout, /^✖ npm run lint\n.*npm.*\n+1 passed, 1 failed, 0 skipped\n$/m);
-});

@@ -30,8 +30,8 @@ import {
   copyPathOf,
   repairDirectory,
   type RepairOptions,
-} from "../../recovery/verdict/repair.ts";
-import { completeSalvage, installSalvage } from "../../recovery/verdict/salvage/install.ts";
+} from "../../recovery/repair/repair.ts";
+import { completeSalvage, installSalvage } from "../../recovery/repair/install-salvage.ts";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.ts";
 
 export const autopilotDoctor: Doctor = {

@@ -7,7 +7,7 @@
  *
  * 1. `read-directory.ts` reads the facts.
  * 2. `judge` decides from these facts alone, without I/O. Its rules are in `rules/`.
- * 3. `repair.ts` carries out the repair that the verdict names.
+ * 3. `recovery/repair/repair.ts` carries out the repair that the verdict names.
  *
  * Whether a start succeeds is decided by `planStart`, which the server calls, too. So the verdict
  * and the server cannot disagree.

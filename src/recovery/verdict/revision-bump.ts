@@ -49,7 +49,7 @@ import { bumpedRevision, writeRevisionBump } from "../restore/revision-bump.ts";
 import { v2StoreAt } from "../restore/v2-content.ts";
 import { judge } from "./judge.ts";
 import { readDirectory, type DirectoryFacts } from "./read-directory.ts";
-import { repairDirectory } from "./repair.ts";
+import { repairDirectory } from "../repair/repair.ts";
 import { membersOf } from "./rules/membership.ts";
 import { UncommittedKeyValues } from "./uncommitted-key-values.ts";
 

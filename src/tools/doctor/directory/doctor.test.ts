@@ -15,7 +15,7 @@ import { waysOut } from "./ways-out.ts";
 import { readDirectory, type DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";
 import { judge } from "../../../recovery/verdict/judge.ts";
 import type { Verdict, VerdictKind } from "../../../recovery/verdict/verdict.ts";
-import { completeRepair, repairDirectory } from "../../../recovery/verdict/repair.ts";
+import { completeRepair, repairDirectory } from "../../../recovery/repair/repair.ts";
 import {
   contentOf,
   DATA_DIR,

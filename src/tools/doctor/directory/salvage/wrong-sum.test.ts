@@ -5,7 +5,7 @@ import { SimDisk } from "../../../../../sim/disk.ts";
 import type { Basis } from "../../../../recovery/salvage/report.ts";
 import { purgeLog } from "../../../../recovery/salvage/test-support/campaign.ts";
 import { judge } from "../../../../recovery/verdict/judge.ts";
-import { installSalvage } from "../../../../recovery/verdict/salvage/install.ts";
+import { installSalvage } from "../../../../recovery/repair/install-salvage.ts";
 import { withSalvageFacts } from "../../../../recovery/verdict/salvage/read-salvage.ts";
 import {
   bytesOf,

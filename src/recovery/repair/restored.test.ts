@@ -25,8 +25,8 @@ import { createWal } from "../../storage/wal/create.ts";
 import { confStateOfDatabase } from "../replay/configuration.ts";
 import { replay } from "../replay/replay.ts";
 import { StateMachine } from "../replay/state-machine.ts";
-import { historyOf } from "./rules/own-files.ts";
-import { readDirectory } from "./read-directory.ts";
+import { historyOf } from "../verdict/rules/own-files.ts";
+import { readDirectory } from "../verdict/read-directory.ts";
 import { repairDirectory } from "./repair.ts";
 
 const { dbPath, walDir, memberDir, snapDir } = layoutOf(DATA_DIR);

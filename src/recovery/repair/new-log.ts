@@ -20,11 +20,11 @@ import { type ScannedRecord, scanWal } from "../../storage/wal/scan.ts";
 import type { WalWriter } from "../../storage/wal/writer.ts";
 import { confStateOfDatabase } from "../replay/configuration.ts";
 import { v2StoreAt } from "../restore/v2-content.ts";
-import type { DirectoryFacts } from "./read-directory.ts";
-import type { DatabaseContent } from "./read/read-database.ts";
-import type { SnapshotReading } from "./read/read-snapshots.ts";
-import { historyOf, ownContentOf } from "./rules/own-files.ts";
-import type { Recovery } from "./verdict.ts";
+import type { DirectoryFacts } from "../verdict/read-directory.ts";
+import type { DatabaseContent } from "../verdict/read/read-database.ts";
+import type { SnapshotReading } from "../verdict/read/read-snapshots.ts";
+import { historyOf, ownContentOf } from "../verdict/rules/own-files.ts";
+import type { Recovery } from "../verdict/verdict.ts";
 
 type RepairPlatform = Pick<Platform, "disk" | "clock" | "log">;
 

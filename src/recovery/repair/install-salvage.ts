@@ -5,17 +5,17 @@
  * The new file and the list of affected keys are durable before the old file is moved aside. If a
  * crash then leaves the directory without a `db`, the next repair completes the replacement.
  */
-import { counted } from "../../../base/display/counted.ts";
-import type { Disk } from "../../../base/platform/disk.ts";
-import { joinPath } from "../../../base/platform/paths.ts";
-import type { Layout } from "../../../storage/data-directory/layout.ts";
-import type { OnSalvageProgress } from "../../salvage/pace.ts";
-import { lossLines } from "../../salvage/report-text.ts";
-import { type SalvageDependencies, withSalvage } from "../../salvage/salvage.ts";
-import type { DirectoryFacts } from "../read-directory.ts";
-import { readDamagedEnd } from "../../../server/member/start/damaged-end.ts";
-import { moveAside } from "../repair.ts";
-import { salvageOptionsOf } from "./options.ts";
+import { counted } from "../../base/display/counted.ts";
+import type { Disk } from "../../base/platform/disk.ts";
+import { joinPath } from "../../base/platform/paths.ts";
+import type { Layout } from "../../storage/data-directory/layout.ts";
+import type { OnSalvageProgress } from "../salvage/pace.ts";
+import { lossLines } from "../salvage/report-text.ts";
+import { type SalvageDependencies, withSalvage } from "../salvage/salvage.ts";
+import type { DirectoryFacts } from "../verdict/read-directory.ts";
+import { readDamagedEnd } from "../../server/member/start/damaged-end.ts";
+import { moveAside } from "./repair.ts";
+import { salvageOptionsOf } from "../verdict/salvage/options.ts";
 
 /** The suffix of the new file while it is written. A server removes `db.tmp*` when it starts. */
 const UNFINISHED_SUFFIX = ".tmp.salvage";

@@ -1,7 +1,7 @@
 /**
- * Repairs a member's data directory, for `walnut doctor --fix` and autopilot. `judge.ts` has chosen
- * the repair, and the state of the database that it keeps. The member keeps its ID, its name and
- * its role in the cluster.
+ * Repairs a member's data directory, for `walnut doctor --fix` and autopilot.
+ * `recovery/verdict/judge.ts` has chosen the repair, and the state of the database that it keeps.
+ * The member keeps its ID, its name and its role in the cluster.
  *
  * If the log fits the state that is kept, only `db` changes, and a torn end is cut off. Otherwise
  * the member gets a new log, which begins with a snapshot of that state (`new-log.ts`).
@@ -29,12 +29,12 @@ import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
 import { repairWal } from "../../storage/wal/repair.ts";
 import { listSegments, walExists } from "../../storage/wal/segment-files.ts";
 import { makeSnapshot, newestSnapshotUpTo, writeNewLog, type NewLogSource } from "./new-log.ts";
-import type { DirectoryFacts } from "./read-directory.ts";
-import { readDatabase, type DatabaseContent } from "./read/read-database.ts";
-import type { SnapshotReading } from "./read/read-snapshots.ts";
-import { identityOf } from "./rules/membership.ts";
-import { historyOf, ownContentOf } from "./rules/own-files.ts";
-import type { Recovery } from "./verdict.ts";
+import type { DirectoryFacts } from "../verdict/read-directory.ts";
+import { readDatabase, type DatabaseContent } from "../verdict/read/read-database.ts";
+import type { SnapshotReading } from "../verdict/read/read-snapshots.ts";
+import { identityOf } from "../verdict/rules/membership.ts";
+import { historyOf, ownContentOf } from "../verdict/rules/own-files.ts";
+import type { Recovery } from "../verdict/verdict.ts";
 
 type RepairPlatform = Pick<Platform, "disk" | "clock" | "log">;
 

@@ -14,7 +14,7 @@ import { sourceOfMember } from "../../../src/backup/service/member-source.ts";
 import { Member, type MemberHooks } from "../../../src/server/member/member.ts";
 import { defaultOptions, type MemberOptions } from "../../../src/server/member/options.ts";
 import type { PeerTransport } from "../../../src/storage/membership/peer-transport.ts";
-import { bumpRevisionAtStart } from "../../../src/autopilot/bump-at-start.ts";
+import { bumpRevisionAtStart } from "../../../src/recovery/revision-bump/in-place/bump-at-start.ts";
 import { autopilotDoctor } from "../../../src/autopilot/repair/examine.ts";
 import type { CrashMode, DiskOperation } from "../../disk-state.ts";
 import { Machine, type MachineEnvironment, type Spawned } from "../machine.ts";

@@ -27,7 +27,11 @@ import { META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";
 import type { NewCluster } from "./cluster.ts";
 import { RestoreError } from "./errors.ts";
 import { ACCEPT_LOSS, describeWrongSum, findingsIn, type Findings } from "./findings.ts";
-import { bumpedRevision, REVISION_BUMP, writeRevisionBump } from "./revision-bump.ts";
+import {
+  bumpedRevision,
+  REVISION_BUMP,
+  writeRevisionBump,
+} from "../revision-bump/revision-bump.ts";
 import { copyDatabase, type Digest } from "./snapshot-file.ts";
 import { checkSnapshotVersion } from "./snapshot-version.ts";
 
@@ -44,7 +48,8 @@ export interface DatabaseOptions {
    * new revision is marked as compacted, so that watchers learn that they have missed changes.
    *
    * - A number is added to the revision. 0 keeps the revision and its history.
-   * - `auto` takes the revision from the clock. It fails for several members (`bump-flags.ts`).
+   * - `auto` takes the revision from the clock. It fails for several members
+   *   (`recovery/revision-bump/bump-flags.ts`).
    * - `fixed` adds `REVISION_BUMP`. It is for several members that cannot be given a number, and
    *   protects only the first recovery after the snapshot.
    */

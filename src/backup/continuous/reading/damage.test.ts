@@ -22,7 +22,7 @@ import type { Codec } from "../codec.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import { encodeFrame } from "../format/frame.ts";
 import { decodeFrameHeader, decodeManifest, encodeRecord } from "../format/records.ts";
-import { REVISION_BUMP } from "../../../recovery/restore/revision-bump.ts";
+import { REVISION_BUMP } from "../../../recovery/revision-bump/revision-bump.ts";
 import { restoreBackup, type BackupRestoreOptions } from "../restore.ts";
 import { BackupFixture, dependenciesOf } from "../test-support/fixture.ts";
 import { fakeCodec, MemoryStore } from "../test-support/memory-store.ts";

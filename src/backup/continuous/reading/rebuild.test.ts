@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { clockRevisionOf } from "../../../recovery/restore/revision-bump.ts";
+import { clockRevisionOf } from "../../../recovery/revision-bump/revision-bump.ts";
 import { SimDisk } from "../../../../sim/disk.ts";
 import { concatBytes } from "../../../base/binary/bytes.ts";
 import { readAccess } from "../../../recovery/replay/withdraw-access.ts";

@@ -9,7 +9,7 @@ import { Catalog } from "../../../backup/continuous/reading/catalog.ts";
 import { type BackupRestored, restoreBackup } from "../../../backup/continuous/restore.ts";
 import { isUnreadable } from "../../../backup/service/errors.ts";
 import { advertisedBy, sharesNoAddress } from "../../../backup/service/peer-addresses.ts";
-import { backupBumpFlags } from "../../../recovery/restore/bump-flags.ts";
+import { backupBumpFlags } from "../../../recovery/revision-bump/bump-flags.ts";
 import type { Restored } from "../../../recovery/restore/restore.ts";
 import { parseInitialCluster } from "../../../base/addresses/initial-cluster.ts";
 import { shellPath, shellWord } from "../../../base/display/shell-word.ts";

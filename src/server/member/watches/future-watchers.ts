@@ -2,10 +2,10 @@
  * Ends the watchers that start far in the future.
  *
  * A recovery takes its revision from the clock, and so normally lands above all revisions that
- * clients have seen (`recovery/restore/revision-bump.ts`). After a wrong clock, or if a bumped
- * history is given up, the cluster continues below them. A client that resumes its watch would then
- * miss every change, perhaps for years. So its watcher ends as compacted, and the client reads its
- * keys again. In etcd, the watcher waits.
+ * clients have seen (`recovery/revision-bump/revision-bump.ts`). After a wrong clock, or if a
+ * bumped history is given up, the cluster continues below them. A client that resumes its watch
+ * would then miss every change, perhaps for years. So its watcher ends as compacted, and the client
+ * reads its keys again. In etcd, the watcher waits.
  *
  * The store's own revision proves nothing, because this member may only lag behind its cluster. A
  * linearizable read decides, and until then the watcher waits like any other.

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { CodedError, describeError } from "../../../../src/base/errors.ts";
 import { utf8FromText } from "../../../../src/base/binary/text.ts";
 import { nodePlatform } from "../../../../src/base/platform/node/exports.ts";
-import { REVISION_BUMP } from "../../../../src/recovery/restore/revision-bump.ts";
+import { REVISION_BUMP } from "../../../../src/recovery/revision-bump/revision-bump.ts";
 import { tableOf, withDatabaseFile } from "../../../../src/storage/data-directory/database-file.ts";
 import { layoutOf } from "../../../../src/storage/data-directory/layout.ts";
 import { META_KEYS } from "../../../../src/storage/mvcc/backend/meta-keys.ts";

@@ -1,7 +1,7 @@
 /** The gap that a revision bump leaves in the log. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bumpRevisionIfNoted } from "../../../../recovery/verdict/revision-bump.ts";
+import { bumpRevisionIfNoted } from "../../../../recovery/revision-bump/in-place/bump-if-noted.ts";
 import {
   DATA_DIR,
   machineOf,

@@ -7,7 +7,7 @@
  * from a backup.
  */
 import type { Clock } from "../../../../base/platform/clock.ts";
-import { backupBumpFlags, fileBumpFlags } from "../../../../recovery/restore/bump-flags.ts";
+import { backupBumpFlags, fileBumpFlags } from "../../../../recovery/revision-bump/bump-flags.ts";
 import { inferOwner, type ExaminedDirectory } from "../../../../recovery/verdict/clusters.ts";
 import { identityOf, membersOf, ownerOf } from "../../../../recovery/verdict/rules/membership.ts";
 import { historyOf, ownContentOf } from "../../../../recovery/verdict/rules/own-files.ts";

@@ -4,10 +4,10 @@
  * member finds it, this file _bumps_ the revision: it makes the revision jump ahead. That also
  * happens without autopilot.
  */
-import type { Platform } from "../base/platform/platform.ts";
-import { bumpRevisionIfNoted } from "../recovery/verdict/revision-bump.ts";
-import type { MemberOptions } from "../server/member/options.ts";
-import { layoutOf } from "../storage/data-directory/layout.ts";
+import type { Platform } from "../../../base/platform/platform.ts";
+import { bumpRevisionIfNoted } from "./bump-if-noted.ts";
+import type { MemberOptions } from "../../../server/member/options.ts";
+import { layoutOf } from "../../../storage/data-directory/layout.ts";
 
 /**
  * Carries out a revision bump that is due, and logs it.

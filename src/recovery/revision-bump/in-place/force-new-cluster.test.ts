@@ -4,35 +4,39 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "../../base/test-support/seeded-random.ts";
-import { CRASH_MODES } from "../../../sim/disk-state.ts";
-import { SimDisk } from "../../../sim/disk.ts";
-import { recordingLog } from "../../../sim/log.ts";
-import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
-import { encodeChangeContext, encodeMember, type Member } from "../../storage/membership/member.ts";
-import { readMembership } from "../../storage/membership/stored-members.ts";
-import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
+import { SeededRandom } from "../../../base/test-support/seeded-random.ts";
+import { CRASH_MODES } from "../../../../sim/disk-state.ts";
+import { SimDisk } from "../../../../sim/disk.ts";
+import { recordingLog } from "../../../../sim/log.ts";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import {
+  encodeChangeContext,
+  encodeMember,
+  type Member,
+} from "../../../storage/membership/member.ts";
+import { readMembership } from "../../../storage/membership/stored-members.ts";
+import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import {
   ConfChangeType,
   EMPTY_CONF_STATE,
   encodeConfChange,
   EntryType,
   type Entry,
-} from "../../base/proto/raft.ts";
-import { encodeWalMetadata } from "../../base/proto/wal.ts";
-import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
-import { createWal } from "../../storage/wal/create.ts";
-import { openWal } from "../../storage/wal/open.ts";
-import { judge } from "./judge.ts";
-import { bumpRevisionIfNoted } from "./revision-bump.ts";
-import { REVISION_BUMP } from "../restore/revision-bump.ts";
-import { layoutOf } from "../../storage/data-directory/layout.ts";
-import { isLossNoted, noteLoss } from "../../storage/data-directory/revision-bumps.ts";
-import { readDirectory } from "./read-directory.ts";
-import { encodeMembershipUpdate } from "../../server/member/log/membership-requests.ts";
-import type { MemberOptions } from "../../server/member/options.ts";
-import { SnapshotData } from "../../server/member/snapshots/snapshot-data.ts";
-import { Member as Server } from "../../server/member/member.ts";
+} from "../../../base/proto/raft.ts";
+import { encodeWalMetadata } from "../../../base/proto/wal.ts";
+import { SnapshotStore } from "../../../storage/snap/snapshot-store.ts";
+import { createWal } from "../../../storage/wal/create.ts";
+import { openWal } from "../../../storage/wal/open.ts";
+import { judge } from "../../verdict/judge.ts";
+import { bumpRevisionIfNoted } from "./bump-if-noted.ts";
+import { REVISION_BUMP } from "../revision-bump.ts";
+import { layoutOf } from "../../../storage/data-directory/layout.ts";
+import { isLossNoted, noteLoss } from "../../../storage/data-directory/revision-bumps.ts";
+import { readDirectory } from "../../verdict/read-directory.ts";
+import { encodeMembershipUpdate } from "../../../server/member/log/membership-requests.ts";
+import type { MemberOptions } from "../../../server/member/options.ts";
+import { SnapshotData } from "../../../server/member/snapshots/snapshot-data.ts";
+import { Member as Server } from "../../../server/member/member.ts";
 import {
   contentOf,
   DATA_DIR,
@@ -43,7 +47,7 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-} from "../../server/member/test-support/fixture.ts";
+} from "../../../server/member/test-support/fixture.ts";
 
 const [SELF, A, B] = [7n, 1n, 9n];
 const WAL = `${DATA_DIR}/member/wal`;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CRASH_MODES } from "../../../sim/disk-state.ts";
-import { SimDisk } from "../../../sim/disk.ts";
-import { EMPTY_BYTES } from "../../base/binary/bytes.ts";
-import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
-import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
-import { SeededRandom } from "../../base/test-support/seeded-random.ts";
+import { CRASH_MODES } from "../../../../sim/disk-state.ts";
+import { SimDisk } from "../../../../sim/disk.ts";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import { textFromUtf8, utf8FromText } from "../../../base/binary/text.ts";
+import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
+import { SeededRandom } from "../../../base/test-support/seeded-random.ts";
 import {
   contentOf,
   DATA_DIR,
@@ -15,17 +15,17 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-} from "../../server/member/test-support/fixture.ts";
-import { layoutOf } from "../../storage/data-directory/layout.ts";
+} from "../../../server/member/test-support/fixture.ts";
+import { layoutOf } from "../../../storage/data-directory/layout.ts";
 import {
   isLossNoted,
   noteLoss,
   type RevisionBump,
   readRevisionBumps,
-} from "../../storage/data-directory/revision-bumps.ts";
-import { examine, fix } from "../../tools/doctor/directory/test-support/examine.ts";
-import { REVISION_BUMP } from "../restore/revision-bump.ts";
-import { bumpRevisionIfNoted } from "./revision-bump.ts";
+} from "../../../storage/data-directory/revision-bumps.ts";
+import { examine, fix } from "../../../tools/doctor/directory/test-support/examine.ts";
+import { REVISION_BUMP } from "../revision-bump.ts";
+import { bumpRevisionIfNoted } from "./bump-if-noted.ts";
 
 const layout = layoutOf(DATA_DIR);
 const WRITES = 12;

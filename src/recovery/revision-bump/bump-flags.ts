@@ -6,7 +6,7 @@
  */
 import { shellWord } from "../../base/display/shell-word.ts";
 import type { Clock } from "../../base/platform/clock.ts";
-import { RestoreError } from "./errors.ts";
+import { RestoreError } from "../restore/errors.ts";
 import { bumpedRevision } from "./revision-bump.ts";
 
 /** Returns the flags for a snapshot file that has `revision`. As in etcdutl, the number is added. */

@@ -5,15 +5,15 @@
  *
  * A client may have read such a value. If it then compares the key's mod revision, the compare
  * would succeed although the value differs. So when the member's revision jumps ahead
- * (`revision-bump.ts`), this file puts these keys again, which gives them new mod revisions.
+ * (`bump-if-noted.ts`), this file puts these keys again, which gives them new mod revisions.
  */
-import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
-import { encodeKeyValue } from "../../base/proto/fast/key-value.ts";
-import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
-import type { WriteTransaction } from "../../storage/bolt/transaction.ts";
-import { BUCKETS } from "../../storage/mvcc/backend/backend.ts";
-import { revisionBytes } from "../../storage/mvcc/revisions/revision.ts";
-import type { AppliedEntry } from "../replay/replay.ts";
+import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
+import { encodeKeyValue } from "../../../base/proto/fast/key-value.ts";
+import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
+import type { WriteTransaction } from "../../../storage/bolt/transaction.ts";
+import { BUCKETS } from "../../../storage/mvcc/backend/backend.ts";
+import { revisionBytes } from "../../../storage/mvcc/revisions/revision.ts";
+import type { AppliedEntry } from "../../replay/replay.ts";
 
 export class UncommittedKeyValues {
   /** The last entry that is known to be committed. */

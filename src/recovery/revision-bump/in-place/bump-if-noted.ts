@@ -14,20 +14,20 @@
  *
  * The note is removed last. A crash may repeat the bump, which does no harm, but cannot lose it.
  */
-import { writeUint64BE } from "../../base/binary/bytes.ts";
-import { utf8FromText } from "../../base/binary/text.ts";
-import { silentLog } from "../../base/platform/log.ts";
-import type { Platform } from "../../base/platform/platform.ts";
-import { decodeWalMetadata } from "../../base/proto/wal.ts";
-import { MemberError } from "../../server/member/errors.ts";
-import { logReceivedSnapshot } from "../../server/member/log/received-snapshot.ts";
-import { SnapshotData } from "../../server/member/snapshots/snapshot-data.ts";
-import { loggedMemberIds } from "../../server/member/start/plan/member-ids.ts";
-import type { StartPlan } from "../../server/member/start/plan/start-plan.ts";
-import { adoptDatabase } from "../../server/member/start/steps/database-file.ts";
-import { openBolt } from "../../storage/bolt/open.ts";
-import { readDatabaseFacts } from "../../storage/data-directory/database-facts.ts";
-import type { Layout } from "../../storage/data-directory/layout.ts";
+import { writeUint64BE } from "../../../base/binary/bytes.ts";
+import { utf8FromText } from "../../../base/binary/text.ts";
+import { silentLog } from "../../../base/platform/log.ts";
+import type { Platform } from "../../../base/platform/platform.ts";
+import { decodeWalMetadata } from "../../../base/proto/wal.ts";
+import { MemberError } from "../../../server/member/errors.ts";
+import { logReceivedSnapshot } from "../../../server/member/log/received-snapshot.ts";
+import { SnapshotData } from "../../../server/member/snapshots/snapshot-data.ts";
+import { loggedMemberIds } from "../../../server/member/start/plan/member-ids.ts";
+import type { StartPlan } from "../../../server/member/start/plan/start-plan.ts";
+import { adoptDatabase } from "../../../server/member/start/steps/database-file.ts";
+import { openBolt } from "../../../storage/bolt/open.ts";
+import { readDatabaseFacts } from "../../../storage/data-directory/database-facts.ts";
+import type { Layout } from "../../../storage/data-directory/layout.ts";
 import {
   isLossNoted,
   maybeLackOfSpace,
@@ -35,22 +35,22 @@ import {
   readNotedCommitIndex,
   recordRevisionBump,
   removeLossNote,
-} from "../../storage/data-directory/revision-bumps.ts";
-import { META_BUCKET, META_KEYS } from "../../storage/mvcc/backend/meta-keys.ts";
-import type { LogPoint } from "../../storage/membership/forks.ts";
-import { confStateOfMembers } from "../../storage/membership/stored-members.ts";
-import { snapshotName } from "../../storage/snap/format.ts";
-import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
-import type { LogHistory } from "../../storage/wal/history/log-history.ts";
-import { openWalWithin } from "../../storage/wal/open.ts";
-import { scanWal } from "../../storage/wal/scan.ts";
-import { replay } from "../replay/replay.ts";
-import { bumpedRevision, writeRevisionBump } from "../restore/revision-bump.ts";
-import { v2StoreAt } from "../restore/v2-content.ts";
-import { judge } from "./judge.ts";
-import { readDirectory, type DirectoryFacts } from "./read-directory.ts";
-import { repairDirectory } from "../repair/repair.ts";
-import { membersOf } from "./rules/membership.ts";
+} from "../../../storage/data-directory/revision-bumps.ts";
+import { META_BUCKET, META_KEYS } from "../../../storage/mvcc/backend/meta-keys.ts";
+import type { LogPoint } from "../../../storage/membership/forks.ts";
+import { confStateOfMembers } from "../../../storage/membership/stored-members.ts";
+import { snapshotName } from "../../../storage/snap/format.ts";
+import { SnapshotStore } from "../../../storage/snap/snapshot-store.ts";
+import type { LogHistory } from "../../../storage/wal/history/log-history.ts";
+import { openWalWithin } from "../../../storage/wal/open.ts";
+import { scanWal } from "../../../storage/wal/scan.ts";
+import { replay } from "../../replay/replay.ts";
+import { bumpedRevision, writeRevisionBump } from "../revision-bump.ts";
+import { v2StoreAt } from "../../restore/v2-content.ts";
+import { judge } from "../../verdict/judge.ts";
+import { readDirectory, type DirectoryFacts } from "../../verdict/read-directory.ts";
+import { repairDirectory } from "../../repair/repair.ts";
+import { membersOf } from "../../verdict/rules/membership.ts";
 import { UncommittedKeyValues } from "./uncommitted-key-values.ts";
 
 type Dependencies = Pick<Platform, "disk" | "clock" | "log">;

@@ -28,7 +28,7 @@ import type {
 import type { Member } from "../../server/member/member.ts";
 import type { Run } from "../run.ts";
 import { decideCatchUp, firstComparedIndex } from "./decide-catch-up.ts";
-import type { Notes } from "./notes.ts";
+import type { Notes } from "../../server/notes/notes.ts";
 import { OwnerQuestion } from "./owner-question.ts";
 
 /** Unreachable backup storage delays a start by at most this time. */

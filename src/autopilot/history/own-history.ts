@@ -11,9 +11,9 @@
  *
  * The mechanism: each member reports a `MemberHistory`. Besides the IDs and the end of the log, it
  * has the forced starts that the history has gone through, and a random name that a member draws
- * when it starts as the only member. etcd's files have no place for these facts, so `notes.ts`
- * stores them. `other-history.ts` compares the reports of the members, and `backup-check.ts`
- * compares the log with the backup.
+ * when it starts as the only member. etcd's files have no place for these facts, so
+ * `server/notes/notes.ts` stores them. `other-history.ts` compares the reports of the members, and
+ * `backup-check.ts` compares the log with the backup.
  *
  * A comparison ends in a `Relation`. With `same`, `ahead` or `behind` there is one history, and a
  * side may merely lack entries. With `forked` or `replaced` there are two, and a person must keep
@@ -35,7 +35,7 @@ import { salvageHistory } from "../../storage/wal/history/salvage-history.ts";
 import type { Member } from "../../server/member/member.ts";
 import type { MemberOptions } from "../../server/member/options.ts";
 import type { MemberHistory } from "../report.ts";
-import { Notes } from "./notes.ts";
+import { Notes } from "../../server/notes/notes.ts";
 import { ignoreFailure } from "../errors.ts";
 
 /** Stands for a cluster ID or a member ID that the files do not show. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/disk.ts";
 import { machineOf } from "../../server/member/test-support/fixture.ts";
-import { Notes } from "../history/notes.ts";
+import { Notes } from "../../server/notes/notes.ts";
 import { hasOtherHistory, maybeGivenUpOn, sideOf } from "../history/other-history.ts";
 import type { MemberHistory } from "../report.ts";
 import { empty, historyOf, outcomeOf, running } from "../test-support/responses.ts";

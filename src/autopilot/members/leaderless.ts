@@ -8,7 +8,7 @@ import { MemberError } from "../../server/member/errors.ts";
 import type { Member } from "../../server/member/member.ts";
 import { AutopilotError } from "../errors.ts";
 import { BackupCheck, type BackupFacts } from "../history/backup-check.ts";
-import type { Notes } from "../history/notes.ts";
+import type { Notes } from "../../server/notes/notes.ts";
 import { historyOfMember } from "../history/own-history.ts";
 import { maybeOtherHistory } from "../history/other-history.ts";
 import { waitFor, type Wait } from "../journal.ts";

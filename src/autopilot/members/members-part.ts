@@ -27,7 +27,7 @@
  */
 import type { Member as ClusterMember } from "../../storage/membership/member.ts";
 import type { Member } from "../../server/member/member.ts";
-import type { Notes } from "../history/notes.ts";
+import type { Notes } from "../../server/notes/notes.ts";
 import { adoptName, historyOfMember } from "../history/own-history.ts";
 import { maybeOtherHistory } from "../history/other-history.ts";
 import { countInMember, type CountWrites } from "../history/write-counts.ts";

@@ -7,9 +7,10 @@
  * member may start, or this start is canceled.
  *
  * A _run_ is one start of the member within the process (`../run.ts`). An _order_ is a person's
- * command. The _notes_ are what autopilot remembers on disk (`../history/notes.ts`). The backup's
- * _owner_ is the cluster that writes it. To learn whether the owner still runs, a member leaves a
- * question in the backup storage, and waits for the answer (`backup/continuous/owner-check.ts`).
+ * command. The _notes_ are what autopilot remembers on disk (`../../server/notes/notes.ts`). The
+ * backup's _owner_ is the cluster that writes it. To learn whether the owner still runs, a member
+ * leaves a question in the backup storage, and waits for the answer
+ * (`backup/continuous/owner-check.ts`).
  */
 import { BackupError } from "../../backup/service/errors.ts";
 import { AT_START, step } from "../../backup/service/ownership.ts";
@@ -28,7 +29,7 @@ import {
   STORE_TIMEOUT_MS,
   type BackupFacts,
 } from "../history/backup-check.ts";
-import type { Notes } from "../history/notes.ts";
+import type { Notes } from "../../server/notes/notes.ts";
 import { historyOfMember } from "../history/own-history.ts";
 import { hasOtherHistory, maybeOtherHistory } from "../history/other-history.ts";
 import { backupSide, sideText } from "../history/sides.ts";

@@ -60,7 +60,7 @@ export function layoutOfMember(memberDir: string, walDir?: string): Layout {
 /**
  * Returns the path of the file in which autopilot keeps its notes about a member. A member without
  * autopilot has this file only after `--force-new-cluster`: the notes then record the flag, so that
- * a restart does not obey it again (`autopilot/history/force-flag.ts`).
+ * a restart does not obey it again (`server/notes/force-flag.ts`).
  */
 export function notesPathOf(dataDir: string): string {
   return joinPath(layoutOf(dataDir).memberDir, "autopilot.json");

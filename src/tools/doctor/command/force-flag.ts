@@ -2,7 +2,7 @@
  * Names a `--force-new-cluster` that has no effect. A member ignores the flag if its previous start
  * had it too. Without a quorum, it then responds to nobody, so only its files show the cause.
  */
-import { Notes } from "../../../autopilot/history/notes.ts";
+import { Notes } from "../../../server/notes/notes.ts";
 import type { Disk } from "../../../base/platform/disk.ts";
 import { silentLog } from "../../../base/platform/log.ts";
 import type { ExaminedDirectory } from "../../../recovery/verdict/clusters.ts";

@@ -7,7 +7,7 @@
  */
 import type { Platform } from "../../base/platform/platform.ts";
 import { notesPathOf } from "../../storage/data-directory/layout.ts";
-import type { MemberOptions } from "../../server/member/options.ts";
+import type { MemberOptions } from "../member/options.ts";
 import { Notes } from "./notes.ts";
 
 type Dependencies = Pick<Platform, "disk" | "log">;

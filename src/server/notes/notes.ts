@@ -5,9 +5,9 @@
  *
  * Most notes identify the member's _history_, the sequence of writes that its log belongs to. One
  * cluster ID can have two histories after a _forced start_, which is a start as with
- * `--force-new-cluster`. `own-history.ts` explains that danger.
+ * `--force-new-cluster`. `autopilot/history/own-history.ts` explains that danger.
  */
-import { fork, type MemberHistory } from "../report.ts";
+import { fork, type MemberHistory } from "../../autopilot/report.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Platform } from "../../base/platform/platform.ts";
 import { layoutOf, notesPathOf } from "../../storage/data-directory/layout.ts";
@@ -17,7 +17,7 @@ import {
 } from "../../storage/data-directory/revision-bumps.ts";
 import { isSameFork, type Fork } from "../../storage/membership/forks.ts";
 import { count, flag, idText, list, object, optional, text } from "../../base/input/json.ts";
-import { maybeReadJson, writeJson } from "../setting-files.ts";
+import { maybeReadJson, writeJson } from "../../autopilot/setting-files.ts";
 
 /**
  * The content of the file. The field `raises` lists the revision bumps: the jumps of the revision

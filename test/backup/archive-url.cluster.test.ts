@@ -7,7 +7,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { silentLog } from "../../src/base/platform/log.ts";
 import { nodePlatform } from "../../src/base/platform/node/exports.ts";
-import { rebuild } from "../../src/backup/continuous/reading/rebuild.ts";
+import { rebuild } from "../../src/backup/continuous/reading/rebuild-from-timeline.ts";
 import { mustHaveTimeline } from "../../src/backup/continuous/reading/timeline.ts";
 import { openBackupDependencies } from "../../src/backup/continuous/node/dependencies.ts";
 import { ArchiverProcess, storeIn } from "../support/archiver-process.ts";

@@ -12,7 +12,7 @@ import {
   type FetchNeed,
   type FetchResult,
 } from "../../backup/continuous/reading/fetch.ts";
-import { rebuildPoint } from "../../backup/continuous/reading/rebuild-point.ts";
+import { rebuildPoint } from "../../backup/continuous/reading/rebuild-from-backup.ts";
 import { CodedError } from "../../base/errors.ts";
 import { layoutOfMember } from "../../storage/data-directory/layout.ts";
 import type { ClusterTip } from "../../readers/cluster/backup-reach.ts";

@@ -9,7 +9,7 @@
 import { dirname, resolve } from "node:path";
 import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";
-import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/recover-point.ts";
+import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/rebuild-for-restore.ts";
 import { SNAPSHOT_OF_BACKUP } from "../../base/addresses/url-as-path.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { appendDigest, recover, type Recovered } from "../../recovery/replay/recover.ts";

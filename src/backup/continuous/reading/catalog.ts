@@ -16,8 +16,8 @@
  * - If they detect damage that loses entries, they do not silently return an older state. Their
  *   error names the newest state that can be restored, and the command that restores it.
  *
- * `timeline.ts` reads the frames of one timeline. On top of it, `rebuild.ts` makes a database,
- * `fetch.ts` makes local files for the tools, and `verify.ts` checks every object.
+ * `timeline.ts` reads the frames of one timeline. On top of it, `rebuild-from-timeline.ts` makes a
+ * database, `fetch.ts` makes local files for the tools, and `verify.ts` checks every object.
  */
 import { shellWord } from "../../../base/display/shell-word.ts";
 import type { BackupEnd } from "../../service/contract.ts";

@@ -29,7 +29,7 @@ import { fakeCodec, MemoryStore } from "../test-support/memory-store.ts";
 import { keysOf, makeSample, type Objects, type Sample } from "../test-support/sample.ts";
 import { DEFAULT_TIMING } from "../writing/options.ts";
 import { Catalog } from "./catalog.ts";
-import { rebuildPoint, type PointOptions } from "./rebuild-point.ts";
+import { rebuildPoint, type PointOptions } from "./rebuild-from-backup.ts";
 
 const PEER_URL = "http://localhost:2380";
 const BOMB = utf8FromText("bomb");

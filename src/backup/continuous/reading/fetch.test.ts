@@ -14,7 +14,7 @@ import { fakeCodec, MemoryStore } from "../test-support/memory-store.ts";
 import { keysOf, makeSample, type Objects } from "../test-support/sample.ts";
 import { Catalog } from "./catalog.ts";
 import { fetchBackup, type FetchResult, type FetchNeed } from "./fetch.ts";
-import { rebuildPoint } from "./rebuild-point.ts";
+import { rebuildPoint } from "./rebuild-from-backup.ts";
 import { verifyBackup, type BackupReport } from "./verify.ts";
 
 let objects: Objects;

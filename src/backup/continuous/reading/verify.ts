@@ -12,7 +12,7 @@ import type { BackupDependencies } from "../dependencies.ts";
 import { KEY_ADVICE } from "./advice.ts";
 import type { Catalog } from "./catalog.ts";
 import type { OpenedTimeline } from "./opened-timeline.ts";
-import { rebuild, type RebuildOptions } from "./rebuild.ts";
+import { rebuild, type RebuildOptions } from "./rebuild-from-timeline.ts";
 import { checkTimeline, type TimelineReport } from "./timeline-check.ts";
 
 /** The newest state, as the test restores have made it. */

@@ -4,7 +4,7 @@ import { entryAt } from "../../archive/arrival-times.ts";
 import { BackupFixture } from "../test-support/fixture.ts";
 import { Catalog } from "./catalog.ts";
 import { fetchBackup } from "./fetch.ts";
-import { rebuildPoint } from "./rebuild-point.ts";
+import { rebuildPoint } from "./rebuild-from-backup.ts";
 
 const HOUR = 3600 * 1000;
 const DAY = 24 * HOUR;

@@ -17,7 +17,7 @@ import {
 import { Backup } from "../backup.ts";
 import type { Codec } from "../codec.ts";
 import type { BackupDependencies } from "../dependencies.ts";
-import { rebuild, type RebuiltState } from "../reading/rebuild.ts";
+import { rebuild, type RebuiltState } from "../reading/rebuild-from-timeline.ts";
 import { mustHaveTimeline } from "../reading/timeline.ts";
 import { DEFAULT_TIMING, type BackupTiming } from "../writing/options.ts";
 import { fakeCodec, MemoryStore } from "./memory-store.ts";

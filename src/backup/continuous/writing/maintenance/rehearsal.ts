@@ -11,7 +11,7 @@ import type { BackupSource, KeysHash, Rehearsal } from "../../../service/contrac
 import { BackupError } from "../../../service/errors.ts";
 import type { BackupDependencies } from "../../dependencies.ts";
 import { checkSnapshot } from "../../reading/download.ts";
-import { rebuild } from "../../reading/rebuild.ts";
+import { rebuild } from "../../reading/rebuild-from-timeline.ts";
 import type { Timeline } from "../../reading/timeline.ts";
 import type { Pace } from "../pacer.ts";
 

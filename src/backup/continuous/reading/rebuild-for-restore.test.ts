@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lastOfHistory } from "./recover-point.ts";
+import { lastOfHistory } from "./rebuild-for-restore.ts";
 
 test("a history goes on through gaps and automatic restores, and ends at a hand-over or a person's restore", async () => {
   const restore = { at: 1, stateAt: 1, index: 1 };

@@ -22,7 +22,7 @@ import {
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { Catalog } from "./catalog.ts";
-import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./rebuild-point.ts";
+import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./rebuild-from-backup.ts";
 import { keepsAccess, maybeNewestSnapshot, maybeSnapshotAccess } from "./unchanged-access.ts";
 
 export type RecoverPointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage" | "skipsKeys"> &

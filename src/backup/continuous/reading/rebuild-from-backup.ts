@@ -11,7 +11,7 @@ import { timeText } from "./advice.ts";
 import type { BackupPoint } from "./backup-point.ts";
 import { skippedSnapshotWarning } from "./base-snapshot.ts";
 import type { Catalog } from "./catalog.ts";
-import { rebuild, type RebuildOptions, type RebuiltState } from "./rebuild.ts";
+import { rebuild, type RebuildOptions, type RebuiltState } from "./rebuild-from-timeline.ts";
 import { headOrFault } from "./timeline.ts";
 
 export interface PointOptions extends Pick<

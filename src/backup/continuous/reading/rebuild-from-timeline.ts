@@ -6,7 +6,7 @@
  * backup: snapshots, and the log after them in numbered _frames_ (`timeline.ts`).
  *
  * Restores, rehearsals (the leader's periodic test restores) and `archive verify` all call
- * `rebuild`. `rebuild-point.ts` adds the choice of the timeline.
+ * `rebuild`. `rebuild-from-backup.ts` adds the choice of the timeline.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.ts";

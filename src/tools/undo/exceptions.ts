@@ -4,7 +4,7 @@
  * those writes must stay.
  */
 import { ReplayError } from "../../recovery/replay/errors.ts";
-import type { Steps, Timeline } from "./timeline.ts";
+import type { Steps, Timeline } from "./key-history.ts";
 
 /** A range of entry indexes or of revisions. Both `first` and `last` are included. */
 export interface ExceptedRange {
@@ -22,7 +22,7 @@ export interface Exceptions {
 
 /**
  * Returns the steps with the excepted requests marked. A step is one revision in the timeline, the
- * rebuilt history of the keys (`timeline.ts`). A later read of their changes throws
+ * rebuilt history of the keys (`key-history.ts`). A later read of their changes throws
  * `REPLAY_NOT_REACHED` if it meets a step whose index or revision is not known.
  */
 export function withExceptions(

@@ -5,13 +5,14 @@
  * The request itself does not have them: a log entry says `delete app/`, but not which keys existed
  * or what they held. An old value survives only in a database, until a compaction removes it, and
  * in the earlier log entry that wrote it, until that segment is purged. So an undo rebuilds the
- * history of the keys in a scratch store, which is called a timeline (`timeline.ts`). The old value
- * of a key is what that store has just before the first selected request that changed the key.
- * `key-changes.ts` finds that request, which can be a later request if `--except` leaves some out.
+ * history of the keys in a scratch store, which is called a timeline (`key-history.ts`). The old
+ * value of a key is what that store has just before the first selected request that changed the
+ * key. `key-changes.ts` finds that request, which can be a later request if `--except` leaves some
+ * out.
  *
  * There are two ways to rebuild the history:
  *
- * 1. Replay it (`replayed-timeline.ts`). The log is applied to a copy of a database that still has
+ * 1. Replay it (`replayed-history.ts`). The log is applied to a copy of a database that still has
  *    the state before the requests, or to an empty database if the log begins at entry 1. The
  *    result is exact, so this is tried first: from each database, newest first, and then from entry 1.
  * 2. Deduce it (`deduced/deduce.ts`). If the member's database, `db`, is compacted and the
@@ -51,7 +52,7 @@ import { withDeducedTimeline } from "./deduced/deduce.ts";
 import { type Exceptions, withExceptions } from "./exceptions.ts";
 import { findNamespaceDeletion } from "./kubernetes/namespace-deletion.ts";
 import { Plan, type Gap } from "./plan.ts";
-import { isOldEnough, withReplayedTimeline } from "./replayed-timeline.ts";
+import { isOldEnough, withReplayedTimeline } from "./replayed-history.ts";
 import {
   FIRST_CHANGE_REVISION,
   type HistoryPosition,
@@ -59,7 +60,7 @@ import {
   type Points,
   type Steps,
   type Timeline,
-} from "./timeline.ts";
+} from "./key-history.ts";
 
 export interface PlanOptions extends Sources {
   /**

@@ -1,6 +1,6 @@
 /**
  * Sums up for `walnut undo` what a range of steps did to each key. A step is one revision in the
- * timeline, which is the rebuilt history of the keys in a scratch store (`timeline.ts`).
+ * timeline, which is the rebuilt history of the keys in a scratch store (`key-history.ts`).
  *
  * However often the steps have changed a key, only two states matter for an undo: the state before
  * the key's first change, which is its old value, and the state after the last step.
@@ -19,7 +19,7 @@ import {
   type Timeline,
   type TimelineRow,
   type VersionOutline,
-} from "./timeline.ts";
+} from "./key-history.ts";
 
 type KeyPredicate = (key: Uint8Array) => boolean;
 

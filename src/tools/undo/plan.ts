@@ -3,8 +3,8 @@
  * which they must be written.
  *
  * There may be millions of keys, so a plan does not hold their values, but reads them on demand
- * from its timeline, which is the rebuilt history of the keys (`timeline.ts`). The revisions of a
- * timeline are called steps. Plain keys, which are not Kubernetes objects, come first and are not
+ * from its timeline, which is the rebuilt history of the keys (`key-history.ts`). The revisions of
+ * a timeline are called steps. Plain keys, which are not Kubernetes objects, come first and are not
  * held at all. Kubernetes objects must be sorted (`kubernetes/write-order.ts`), so the plan holds
  * an outline of each object: its change without the values.
  */
@@ -24,7 +24,7 @@ import {
   type LocatedRequests,
   type Steps,
   type Timeline,
-} from "./timeline.ts";
+} from "./key-history.ts";
 
 /** Selects the keys that a plan considers. */
 export interface KeyFilter {

@@ -13,7 +13,7 @@ import { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import type { Plan } from "./plan.ts";
 import type { PutBackServer } from "./put-back.ts";
-import type { KeyChange, KeyState } from "./timeline.ts";
+import type { KeyChange, KeyState } from "./key-history.ts";
 
 /**
  * This many keys are compared from the plan, which lists the keys to put back. If that proves

@@ -12,7 +12,7 @@ import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
 import type { PutBackServer } from "./put-back.ts";
 import { BACKUP, UndoFixture, type Selection } from "./test-support/fixture.ts";
 import { outlineOf } from "./key-changes.ts";
-import type { Points } from "./timeline.ts";
+import type { Points } from "./key-history.ts";
 
 const only = (point: Points["from"]): Selection => ({ points: { from: point, to: point } });
 const since = (revision: number): Selection => ({ points: { from: { revision }, to: "end" } });

@@ -5,7 +5,7 @@
 import { counted } from "../../../base/display/counted.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 import type { PutBackOutcome } from "../put-back.ts";
-import type { ChangeOutline, Doubt } from "../timeline.ts";
+import type { ChangeOutline, Doubt } from "../key-history.ts";
 import { base64, shownKey } from "../../../cli/print/print.ts";
 import { valueText } from "../../history/value-text.ts";
 

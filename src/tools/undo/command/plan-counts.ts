@@ -3,7 +3,7 @@
  * have changed, with its old value. It may not fit into memory, so its keys are counted one at a
  * time.
  */
-import type { ChangeOutline, Doubt } from "../timeline.ts";
+import type { ChangeOutline, Doubt } from "../key-history.ts";
 import { TransactionSizes } from "../transaction-sizes.ts";
 import { type ChangeKind, kindOf } from "./key-lines.ts";
 

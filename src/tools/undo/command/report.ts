@@ -10,7 +10,7 @@ import { counted } from "../../../base/display/counted.ts";
 import { shellWord } from "../../../base/display/shell-word.ts";
 import { isMeantToExpire, type UndoPlan } from "../plan.ts";
 import type { PutBackOutcome } from "../put-back.ts";
-import type { HistoryPosition, KeyChange } from "../timeline.ts";
+import type { HistoryPosition, KeyChange } from "../key-history.ts";
 import { note, print, shownKey, writeSlowly } from "../../../cli/print/print.ts";
 import { DOUBT_TEXTS, jsonLine, maybeSkipReason, planLine } from "./key-lines.ts";
 import { PlanCounts } from "./plan-counts.ts";

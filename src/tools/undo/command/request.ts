@@ -5,7 +5,7 @@
  * carries the plan out. So this file can also turn the arguments back into a command line.
  */
 import { shellPath, shellWord } from "../../../base/display/shell-word.ts";
-import type { Points } from "../timeline.ts";
+import type { Points } from "../key-history.ts";
 import type { Point } from "../../../cli/command/flag-values.ts";
 import type { ReplayFlags } from "../../../cli/sources/local-source.ts";
 import type { SelectionFlags } from "./selection-flags.ts";

@@ -21,7 +21,7 @@ import { HistoryError } from "../../history/errors.ts";
 import type { Source } from "../../../readers/source/source.ts";
 import { clusterIdOf, visitPlan } from "../find-plan.ts";
 import { visitServerPlan } from "../server/server-plan.ts";
-import type { Points } from "../timeline.ts";
+import type { Points } from "../key-history.ts";
 import { OWN_CLUSTER } from "../../../config/cluster-dir/layout.ts";
 import type { NodePlatform, OwnContext } from "../../../cli/command/command.ts";
 import type { Point } from "../../../cli/command/flag-values.ts";

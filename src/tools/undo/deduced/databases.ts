@@ -8,7 +8,7 @@
  * (`known-keys.ts`). Entries are numbered by their position: 1 is the first entry that is read, and
  * 0 stands for everything before it.
  *
- * A record that may be wrong has a doubt, which names the cause (`../timeline.ts`). The doubt
+ * A record that may be wrong has a doubt, which names the cause (`../key-history.ts`). The doubt
  * `backup` means that the record is from a backup, and that the key may have changed since.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
@@ -23,7 +23,7 @@ import {
 } from "../../../storage/data-directory/database-file.ts";
 import { BUCKETS } from "../../../storage/mvcc/backend/backend.ts";
 import { isTombstoneKey, mainOf } from "../../../storage/mvcc/revisions/revision.ts";
-import { keyValueAt, type Doubt, type Steps } from "../timeline.ts";
+import { keyValueAt, type Doubt, type Steps } from "../key-history.ts";
 import { containsKey } from "./key-ranges.ts";
 import {
   decodeRecord,

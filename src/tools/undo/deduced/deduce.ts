@@ -15,7 +15,7 @@
  * back from `db`. Each further pass begins with seeds, which are the versions from before the log
  * that `db` and a backup have (`databases.ts`). It uses the revisions of the pass before to decide
  * what was left open. The last pass becomes the timeline, which is the list of changes in which the
- * undo looks up old values (`../timeline.ts`).
+ * undo looks up old values (`../key-history.ts`).
  *
  * Where a result stays open, a pass takes the likely one, and marks the written value with a
  * `Doubt`, which says why the value may be wrong.
@@ -27,7 +27,7 @@
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import type { ReplayDependencies, ReplayProgress } from "../../../recovery/replay/replay.ts";
 import { matchDatabaseRows, writeSeeds } from "./databases.ts";
-import { DeducedTimeline, type PassResult } from "./deduced-timeline.ts";
+import { DeducedTimeline, type PassResult } from "./deduced-history.ts";
 import { KnownKeys } from "./known-keys.ts";
 import { LogPass } from "./log-pass.ts";
 import { entryCountOf, positionIn, requestsOf } from "./log-stretch.ts";

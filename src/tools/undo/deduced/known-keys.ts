@@ -29,7 +29,7 @@ import { scratchEngine } from "../../../recovery/replay/state-machine.ts";
 import { Backend } from "../../../storage/mvcc/backend/backend.ts";
 import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
 import { Store } from "../../../storage/mvcc/store.ts";
-import type { Doubt } from "../timeline.ts";
+import type { Doubt } from "../key-history.ts";
 
 /** The state of a key after a change. A number that is not known is 0. */
 export interface KeyRecord {

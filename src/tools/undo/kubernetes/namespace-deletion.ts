@@ -1,13 +1,13 @@
 /**
  * Finds the steps in which a Kubernetes namespace was deleted, for `walnut undo --namespace`. A
- * step is one revision in the timeline, the rebuilt history of the keys (`../timeline.ts`).
+ * step is one revision in the timeline, the rebuilt history of the keys (`../key-history.ts`).
  *
  * Such a deletion consists of many requests. The API server first marks the namespace as
  * terminating. A controller then deletes the objects in it, updates its status, and finally removes
  * its key. So the deletion reaches from the mark to the removal.
  */
 import { bytesFromLatin1 } from "../../../base/binary/text.ts";
-import { keyValueAt, rowsIn, type KeyState, type Steps, type Timeline } from "../timeline.ts";
+import { keyValueAt, rowsIn, type KeyState, type Steps, type Timeline } from "../key-history.ts";
 import { isNamespaceKey, isTerminating, objectKeyOf, type ObjectKey } from "./objects.ts";
 
 export interface NamespaceDeletion {

@@ -1,7 +1,7 @@
 /**
  * Selects the changes that belong to a Kubernetes namespace, for `walnut undo --namespace`. They
  * are read from the timeline, the rebuilt history of the keys, whose revisions are called steps
- * (`../timeline.ts`).
+ * (`../key-history.ts`).
  *
  * The deletion of a namespace reaches beyond the objects in it. Controllers release or delete the
  * PersistentVolumes that were bound to its claims, and delete the cluster-wide objects that it
@@ -10,7 +10,7 @@
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { changeOf, changesIn } from "../key-changes.ts";
-import { rowsIn, type KeyChange, type Steps, type Timeline } from "../timeline.ts";
+import { rowsIn, type KeyChange, type Steps, type Timeline } from "../key-history.ts";
 import { factsOf, isNamespaceKey, objectKeyOf, type ObjectKey } from "./objects.ts";
 
 export interface Namespace {

@@ -5,7 +5,7 @@
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { formatJson, isJsonObject, type Json } from "../../../readers/kubernetes/json.ts";
 import { readValue } from "../../../readers/kubernetes/read-value.ts";
-import type { KeyState } from "../timeline.ts";
+import type { KeyState } from "../key-history.ts";
 
 /** The default of the API server's `--etcd-prefix`. */
 export const DEFAULT_ROOT = "/registry/";

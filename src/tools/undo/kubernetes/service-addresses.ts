@@ -14,7 +14,7 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import { fieldsOf, type Json } from "../../../readers/kubernetes/json.ts";
 import { readValue } from "../../../readers/kubernetes/read-value.ts";
 import type { UndoPlan } from "../plan.ts";
-import type { ChangeOutline } from "../timeline.ts";
+import type { ChangeOutline } from "../key-history.ts";
 import { objectKeyOf } from "./objects.ts";
 
 const SERVICES = "services/specs";

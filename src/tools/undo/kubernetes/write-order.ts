@@ -14,7 +14,7 @@
  *   its reclaim policy.
  */
 import { outlineOf } from "../key-changes.ts";
-import type { ChangeOutline, KeyChange } from "../timeline.ts";
+import type { ChangeOutline, KeyChange } from "../key-history.ts";
 import { factsOf, objectKeyOf } from "./objects.ts";
 
 /** An object that waits to be written, with the facts that decide its position in the order. */

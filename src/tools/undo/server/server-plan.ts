@@ -28,7 +28,7 @@ import { type Match, matchSorted } from "../../import/matches.ts";
 import { Spool, type TemporaryDirectory } from "../../import/spool.ts";
 import type { KeyAndValue } from "../../../readers/key-files/key-value.ts";
 import type { UndoPlan } from "../plan.ts";
-import type { KeyChange, KeyState, Points, Steps } from "../timeline.ts";
+import type { KeyChange, KeyState, Points, Steps } from "../key-history.ts";
 
 const BEFORE_LENGTH_OFFSET = 8;
 const AFTER_LENGTH_OFFSET = 12;

@@ -26,11 +26,11 @@ import {
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import { findDatabases } from "../../../recovery/replay/base-files.ts";
 import { withDeducedTimeline } from "../deduced/deduce.ts";
-import type { DeducedTimeline } from "../deduced/deduced-timeline.ts";
+import type { DeducedTimeline } from "../deduced/deduced-history.ts";
 import { type PlanOptions, visitPlan } from "../find-plan.ts";
 import type { Plan } from "../plan.ts";
 import { PutBack, type PutBackOptions, type PutBackServer } from "../put-back.ts";
-import type { KeyChange, KeyState } from "../timeline.ts";
+import type { KeyChange, KeyState } from "../key-history.ts";
 
 const WAL = `${DATA_DIR}/member/wal`;
 const DB = `${DATA_DIR}/member/snap/db`;

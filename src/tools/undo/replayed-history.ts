@@ -1,6 +1,6 @@
 /**
  * `walnut undo` looks up old values in a timeline, which is the history of the keys in a scratch
- * store (`timeline.ts`). This file makes an exact timeline by a replay.
+ * store (`key-history.ts`). This file makes an exact timeline by a replay.
  *
  * The replay starts with a copy of a database, the base, which has the history of the keys since
  * its last compaction. The log's later entries are then applied to that copy with the server's own
@@ -28,7 +28,7 @@ import {
   type LocatedRequests,
   type Points,
   type Timeline,
-} from "./timeline.ts";
+} from "./key-history.ts";
 
 /** What to replay. At least one of `walDir` and `base` must be given. */
 export interface ReplayedOptions {

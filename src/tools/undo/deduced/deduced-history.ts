@@ -1,7 +1,7 @@
 /**
  * When `walnut undo` cannot replay a log, it infers what the requests did in several passes through
  * that log (`deduce.ts`). This file presents the last pass as a timeline, which is the list of
- * changes in which the undo looks up old values (`../timeline.ts`).
+ * changes in which the undo looks up old values (`../key-history.ts`).
  *
  * The timeline's store has a record of what is known after each change (`known-keys.ts`), instead
  * of the cluster's value. Each record has a revision of that store to itself, which is called a
@@ -29,7 +29,7 @@ import {
   type Points,
   type Steps,
   type Timeline,
-} from "../timeline.ts";
+} from "../key-history.ts";
 import type { Seeds } from "./databases.ts";
 import { overlapsPrefix } from "./key-ranges.ts";
 import { decodeRecord } from "./known-keys.ts";

@@ -9,7 +9,7 @@
  *
  * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.
  */
-import { type Fork } from "../storage/membership/forks.ts";
+import { fork } from "../storage/membership/forks.ts";
 import { malformed } from "./errors.ts";
 import { memberIdText, type Member } from "../storage/membership/member.ts";
 import type { LogPoint } from "../storage/membership/forks.ts";
@@ -308,8 +308,6 @@ const running = object<Running>({
   ),
   asker: object<Running["asker"]>({ isRemoved: flag, storedIndex: count, isPasswordWrong: flag }),
 });
-
-export const fork = object<Fork>({ index: count, term: count, removed: list(text) });
 
 /** An unknown kind, as from a later release, counts as `starting`, on which no member acts. */
 const standing: Reader<ProcessState> = (value, where) => {

@@ -1,12 +1,10 @@
 /**
- * File helpers of autopilot. This module reads the password of etcd's user root, and reads and
- * writes the JSON files that autopilot keeps.
+ * File helpers of autopilot. This module reads the password of etcd's user root, and the JSON files
+ * that autopilot keeps.
  */
 import { malformed } from "./errors.ts";
 import { passwordOfFile } from "../base/input/password-file.ts";
 import type { Disk } from "../base/platform/disk.ts";
-import { publishFile } from "../base/platform/publish.ts";
-import { utf8FromText } from "../base/binary/text.ts";
 import { readSettingBytes, readSettingFile } from "../server/member/setting-file.ts";
 import { type Reader, readJson } from "../base/input/json.ts";
 
@@ -32,15 +30,4 @@ export async function maybeReadJson<Value>(
 ): Promise<Value | undefined> {
   if ((await disk.stat(path)) === undefined) return undefined;
   return readJson(await readSettingFile(disk, "a file of autopilot", path), read, path, malformed);
-}
-
-/**
- * Replaces a JSON file atomically and durably.
- *
- * @throws DiskError
- */
-export function writeJson(disk: Disk, path: string, value: object): Promise<void> {
-  return publishFile(disk, `${path}.tmp`, path, (file) =>
-    file.write([utf8FromText(`${JSON.stringify(value)}\n`)], 0),
-  );
 }

@@ -4,7 +4,10 @@ import { mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { pathToFileURL } from "node:url";
+import { nodePlatform } from "../../src/base/platform/node/node-platform.ts";
 import { VERSION } from "../../src/host/version.ts";
+import { layoutOf } from "../../src/storage/data-directory/layout.ts";
+import { noteLoss } from "../../src/storage/data-directory/revision-bumps.ts";
 import type { Fleet, Machine } from "../campaigns/cluster/autopilot/fleet.ts";
 import { withFleet } from "../campaigns/cluster/autopilot/scenario.ts";
 import { untilBackedUp } from "../campaigns/cluster/backup/scenario.ts";
@@ -50,6 +53,26 @@ test("a plain member loads neither autopilot nor the backup, and tells its versi
       version,
     );
     assert.deepEqual(loaded(), []);
+  }));
+
+test("a plain member loads nothing of autopilot in a forced start, with a left-over flag, or for its metrics", () =>
+  withFleet(false, async (fleet) => {
+    const { machine, loaded } = await observed(fleet);
+    const run = async (...flags: string[]): Promise<string> => {
+      machine.start(...flags);
+      await fleet.untilVoters([machine]);
+      const metrics = await fetch(`${machine.url}/metrics`);
+      assert.match(await metrics.text(), /^etcd_server_has_leader 1$/m);
+      await machine.end("SIGTERM");
+      return machine.log.join("\n");
+    };
+    await run();
+    // A forced start that removes other voters leaves this note.
+    await noteLoss(nodePlatform().disk, layoutOf(machine.config.dataDir));
+    assert.match(await run("--force-new-cluster"), /bumped the revision/);
+    assert.match(await run("--force-new-cluster"), /--force-new-cluster is ignored/);
+    await run();
+    assert.deepEqual(loaded(), ["recovery/replay", "recovery/verdict"]);
   }));
 
 test("a member that backs up and repairs itself loads nothing of the tools, and the verdict only for damage", () =>

@@ -10,6 +10,7 @@
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
+import { writeJson } from "../../base/platform/publish.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import type { BackupComparison } from "../../backup/service/contract.ts";
 import { maybeForkFrom, relate } from "../../backup/service/histories.ts";
@@ -17,7 +18,7 @@ import { hasLeader } from "../members/waits.ts";
 import { givenUp, type GivenUp, type MemberHistory } from "../report.ts";
 import type { Run } from "../run.ts";
 import { listDirectoriesAside } from "../set-aside.ts";
-import { maybeReadJson, writeJson } from "../setting-files.ts";
+import { maybeReadJson } from "../setting-files.ts";
 import { maybeHistoryOf } from "../survey.ts";
 import { STORE_TIMEOUT_MS } from "./backup-check.ts";
 import { maybeGivenUpOn } from "./other-history.ts";

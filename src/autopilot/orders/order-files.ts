@@ -15,10 +15,11 @@
  */
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
+import { writeJson } from "../../base/platform/publish.ts";
 import type { Wait } from "../journal.ts";
 import { count, flag, list, object, optional, text, type Reader } from "../../base/input/json.ts";
 import { waitBrief } from "../../server/reports/wait-brief.ts";
-import { maybeReadJson, writeJson } from "../setting-files.ts";
+import { maybeReadJson } from "../setting-files.ts";
 import type { Choice, Order, OrderKind, Promised } from "./order.ts";
 
 /** The content of `autopilot-offer.json`. */

@@ -1,7 +1,8 @@
 /**
  * Examines and repairs the files of a damaged member for autopilot. It implements the interface
- * `Doctor` with the code of the command `walnut doctor`, which is in `recovery/verdict`. The rules
- * for verdicts and repairs are all there; this file gathers the facts and translates the result.
+ * `Doctor` with the code of the command `walnut doctor`, which is in `recovery/verdict` and
+ * `recovery/repair`. The rules for verdicts and repairs are all there; this file gathers the facts
+ * and translates the result.
  */
 import { silentLog } from "../../base/platform/log.ts";
 import type { Platform } from "../../base/platform/platform.ts";

@@ -20,12 +20,13 @@ import { DiskError } from "../../base/platform/disk-error.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath, parentPath } from "../../base/platform/paths.ts";
 import type { Platform } from "../../base/platform/platform.ts";
+import { writeJson } from "../../base/platform/publish.ts";
 import { makeDirectoryWithParents } from "../../server/member/start/steps/directories.ts";
 import { layoutOf, PART_NAMES } from "../../storage/data-directory/layout.ts";
 import { AutopilotError } from "../errors.ts";
 import { list, object, optional, text } from "../../base/input/json.ts";
 import type { Run } from "../run.ts";
-import { maybeReadJson, writeJson } from "../setting-files.ts";
+import { maybeReadJson } from "../setting-files.ts";
 import { beginRestored, hasSeparateLog, keepRestored } from "./restored-files.ts";
 
 /**

@@ -5,6 +5,7 @@
  * A file is written under a temporary name, synced and renamed, and then its directory is synced.
  * Every file that Walnut relies on after a crash gets its name in this way.
  */
+import { utf8FromText } from "../binary/text.ts";
 import type { Disk, DiskFile, LockKind } from "./disk.ts";
 import { DiskError, type DiskErrorCode } from "./disk-error.ts";
 import { parentPath } from "./paths.ts";
@@ -94,4 +95,15 @@ export async function renameLockedDirectory<Result>(
 
 function hasCode(error: unknown, code: DiskErrorCode): boolean {
   return error instanceof DiskError && error.code === code;
+}
+
+/**
+ * Replaces a JSON file atomically and durably.
+ *
+ * @throws DiskError
+ */
+export function writeJson(disk: Disk, path: string, value: object): Promise<void> {
+  return publishFile(disk, `${path}.tmp`, path, (file) =>
+    file.write([utf8FromText(`${JSON.stringify(value)}\n`)], 0),
+  );
 }

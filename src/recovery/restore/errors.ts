@@ -25,3 +25,11 @@ export type RestoreErrorCode =
 export class RestoreError extends CodedError<RestoreErrorCode> {
   override readonly name = "RestoreError";
 }
+
+/** Returns the error for a restore of several members that lacks `flags`, which are shell words. */
+export function missingBumpError(flags: readonly string[]): RestoreError {
+  return new RestoreError("RESTORE_BUMP_MISSING", {
+    finding: "nothing was restored, because all members must get the same new revision",
+    advice: `Repeat this command on every machine with exactly these flags, and use them for no later restore: ${flags.join(" ")}`,
+  });
+}

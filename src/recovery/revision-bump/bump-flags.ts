@@ -6,7 +6,6 @@
  */
 import { shellWord } from "../../base/display/shell-word.ts";
 import type { Clock } from "../../base/platform/clock.ts";
-import { RestoreError } from "../restore/errors.ts";
 import { bumpedRevision } from "./revision-bump.ts";
 
 /** Returns the flags for a snapshot file that has `revision`. As in etcdutl, the number is added. */
@@ -38,12 +37,4 @@ export function fileBumpFlagsWithToken(
  */
 export function backupBumpFlags(clock: Pick<Clock, "wallNow">): string[] {
   return fileBumpFlags(0, clock);
-}
-
-/** Returns the error for a restore of several members that lacks `flags`, which are shell words. */
-export function missingBumpError(flags: readonly string[]): RestoreError {
-  return new RestoreError("RESTORE_BUMP_MISSING", {
-    finding: "nothing was restored, because all members must get the same new revision",
-    advice: `Repeat this command on every machine with exactly these flags, and use them for no later restore: ${flags.join(" ")}`,
-  });
 }

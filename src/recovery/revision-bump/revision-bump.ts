@@ -9,6 +9,9 @@
  * The new revision is the time, counted in revisions. A state does not know of the recoveries that
  * came after it, but each of them has read an earlier time. Nothing may be added to the clock,
  * because the next recovery would then land below this one.
+ *
+ * A restore writes the bump into the new database, and `bump-flags.ts` gives all members the same
+ * revision. `in-place/` bumps a member that keeps its data directory.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { Clock } from "../../base/platform/clock.ts";

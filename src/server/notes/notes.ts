@@ -1,29 +1,44 @@
 /**
  * The notes are what autopilot remembers about a member across starts, in `member/autopilot.json`.
  * The file is inside `member`, so that it is moved, copied and lost together with the data that it
- * describes.
+ * describes. A member without autopilot uses the file only for `force-flag.ts`.
  *
  * Most notes identify the member's _history_, the sequence of writes that its log belongs to. One
  * cluster ID can have two histories after a _forced start_, which is a start as with
  * `--force-new-cluster`. `autopilot/history/own-history.ts` explains that danger.
  */
-import { fork, type MemberHistory } from "../../autopilot/report.ts";
 import { CodedError } from "../../base/errors.ts";
+import type { Disk } from "../../base/platform/disk.ts";
 import type { Platform } from "../../base/platform/platform.ts";
+import { writeJson } from "../../base/platform/publish.ts";
 import { layoutOf, notesPathOf } from "../../storage/data-directory/layout.ts";
 import {
   revisionBumpList,
   readRevisionBumps,
+  type RevisionBump,
 } from "../../storage/data-directory/revision-bumps.ts";
-import { isSameFork, type Fork } from "../../storage/membership/forks.ts";
-import { count, flag, idText, list, object, optional, text } from "../../base/input/json.ts";
-import { maybeReadJson, writeJson } from "../../autopilot/setting-files.ts";
+import { isSameFork, type Fork, fork } from "../../storage/membership/forks.ts";
+import {
+  count,
+  flag,
+  idText,
+  list,
+  object,
+  optional,
+  text,
+  readJson,
+} from "../../base/input/json.ts";
+import { MemberError } from "../member/errors.ts";
+import { readSettingFile } from "../member/setting-file.ts";
 
-/**
- * The content of the file. The field `raises` lists the revision bumps: the jumps of the revision
- * after writes may have been lost.
- */
-export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOver" | "raises"> {
+/** The content of the file. */
+export interface NotesContent {
+  /** The revision bumps in this history. */
+  readonly raises?: readonly RevisionBump[] | undefined;
+  /** Set while another cluster owns the backup. See `MemberHistory.conflict`. */
+  readonly conflict?: string | undefined;
+  /** The orders to take over the backup. See `MemberHistory.takesOver`. */
+  readonly takesOver?: readonly string[] | undefined;
   /**
    * The forced starts that this history has gone through. They are kept here because the log loses
    * them when old WAL segments are purged, and the log of a new member never has them.
@@ -57,6 +72,12 @@ export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOve
    * counts as forgotten, and is ignored (`force-flag.ts`).
    */
   readonly isForceFlagSpent: boolean;
+}
+
+/** The part of the notes that members tell each other. */
+interface ReportedHistory extends Pick<NotesContent, "raises" | "takesOver"> {
+  readonly forks?: readonly Fork[] | undefined;
+  readonly replaced?: readonly string[] | undefined;
 }
 
 const EMPTY_NOTES: NotesContent = {
@@ -103,8 +124,7 @@ export class Notes {
   static async read(platform: Pick<Platform, "disk" | "log">, dataDir: string): Promise<Notes> {
     const notes = new Notes(platform, notesPathOf(dataDir));
     try {
-      notes.#content =
-        (await maybeReadJson(platform.disk, notes.#path, notesContent)) ?? EMPTY_NOTES;
+      notes.#content = await readContent(platform.disk, notes.#path);
       notes.#storedJson = JSON.stringify(notes.#content);
       notes.learn({ raises: await readRevisionBumps(platform.disk, layoutOf(dataDir)) });
     } catch (error) {
@@ -140,7 +160,7 @@ export class Notes {
    * Adds the forks, revision bumps, replaced clusters and orders to take over the backup that
    * another member of the same history reports. `save` stores them.
    */
-  learn(history: Pick<MemberHistory, "forks" | "raises" | "replaced" | "takesOver">): void {
+  learn(history: ReportedHistory): void {
     const { forks = [], raises: bumps = [], replaced = [], takesOver } = history;
     const known = this.#content;
     const bumpsByIndex = new Map(
@@ -189,4 +209,16 @@ export class Notes {
     }
     this.#hasFailed = true;
   }
+}
+
+/** @throws CodedError if the file exists, but cannot be read or is malformed */
+async function readContent(disk: Disk, path: string): Promise<NotesContent> {
+  if ((await disk.stat(path)) === undefined) return EMPTY_NOTES;
+  const json = await readSettingFile(disk, "a file of autopilot", path);
+  return readJson(
+    json,
+    notesContent,
+    path,
+    (detail) => new MemberError("DATA_DIR_UNUSABLE", detail),
+  );
 }

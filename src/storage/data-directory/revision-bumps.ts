@@ -3,8 +3,8 @@
  *
  * A member that continues from an older state, for example after a repair, may have lost writes
  * whose revisions clients have already seen. New writes would use those revisions again. So the
- * member first makes its revision jump ahead, which `recovery/verdict/` carries out. The manual and
- * the names of the files call such a bump a raise.
+ * member first makes its revision jump ahead, which `recovery/revision-bump/` carries out. The
+ * manual and the names of the files call such a bump a raise.
  *
  * - `member/raise-revision` is the loss note. It says that the member's state may lack acknowledged
  *   writes, and exists until the bump is done. It is either empty, or has the index of the last

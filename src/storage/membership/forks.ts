@@ -6,6 +6,7 @@
  * history of the removed members. Raft cannot tell them apart, so their members must not talk to
  * each other.
  */
+import { count, list, object, text } from "../../base/input/json.ts";
 import { ConfChangeType, decodeConfChange, EntryType, type Entry } from "../../base/proto/raft.ts";
 import { memberIdText } from "./member.ts";
 
@@ -20,6 +21,9 @@ export interface Fork extends LogPoint {
   /** The IDs of the members that the forced start has removed, in hexadecimal. */
   readonly removed: readonly string[];
 }
+
+/** The shape of a fork, with which JSON is validated. */
+export const fork = object<Fork>({ index: count, term: count, removed: list(text) });
 
 /**
  * Returns the forks that these entries show, oldest first.

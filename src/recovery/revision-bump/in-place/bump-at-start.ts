@@ -1,9 +1,4 @@
-/**
- * After writes were lost, clients may have seen revisions that the cluster no longer has, so the
- * cluster must not use them again. A note in the data directory records such a loss. If a starting
- * member finds it, this file _bumps_ the revision: it makes the revision jump ahead. That also
- * happens without autopilot.
- */
+/** The revision bump of a starting member, with or without autopilot. */
 import type { Platform } from "../../../base/platform/platform.ts";
 import { bumpRevisionIfNoted } from "./bump-if-noted.ts";
 import type { MemberOptions } from "../../../server/member/options.ts";

@@ -5,7 +5,7 @@
  * index and the term are set to those of the new log. The database keeps the version of the cluster
  * that saved the snapshot, unless `emulate` asks for an older version.
  */
-import { writeUint64BE } from "../../base/binary/bytes.ts";
+import { uint64Bytes } from "../../base/binary/bytes.ts";
 import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Clock } from "../../base/platform/clock.ts";
@@ -218,10 +218,4 @@ function readFormerTerm(meta: WritableBucket): number {
   const appliedTerm = meta.get(META_KEYS.term)?.reduce((term, byte) => term * 256 + byte, 0) ?? 0;
   const restoredTerm = meta.sequence;
   return Math.max(0, ...[appliedTerm, restoredTerm].filter((term) => term < TERM_MAX));
-}
-
-function uint64Bytes(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  writeUint64BE(bytes, 0, value);
-  return bytes;
 }

@@ -8,7 +8,7 @@
  * may be lost, the report says so, and a mark in the database keeps a member from starting on it
  * until an operator has decided.
  */
-import { equalBytes, writeUint64BE } from "../../base/binary/bytes.ts";
+import { equalBytes, uint64Bytes } from "../../base/binary/bytes.ts";
 import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
 import { Lease } from "../../base/proto/generated/leasepb/lease.ts";
 import { encodeConfStateJson } from "../../storage/membership/conf-state-json.ts";
@@ -332,10 +332,4 @@ function authRevisionOf({ smallBuckets }: State): Uint8Array | undefined {
 
 function decodeMembers(rows: ReadonlyMap<string, Uint8Array> | undefined): Member[] {
   return Array.from(rows?.values() ?? [], (row) => decodeMember(row));
-}
-
-function uint64Bytes(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  writeUint64BE(bytes, 0, value);
-  return bytes;
 }

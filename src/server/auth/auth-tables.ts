@@ -19,7 +19,7 @@
  * - Every user with the role `root` is an administrator, whatever the user's name is.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
-import { compareBytes, equalBytes, readUint64BE, writeUint64BE } from "../../base/binary/bytes.ts";
+import { compareBytes, equalBytes, readUint64BE, uint64Bytes } from "../../base/binary/bytes.ts";
 import { goSort } from "../../base/go/go-sort.ts";
 import { latin1FromBytes, textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
 import type { Log } from "../../base/platform/log.ts";
@@ -467,9 +467,7 @@ export class AuthTables {
   #incrementRevision(): void {
     this.#revision++;
     this.#userCountsByRole.clear();
-    const bytes = new Uint8Array(8);
-    writeUint64BE(bytes, 0, this.#revision);
-    this.#table.put(AUTH_BUCKET, REVISION_KEY, bytes);
+    this.#table.put(AUTH_BUCKET, REVISION_KEY, uint64Bytes(this.#revision));
   }
 }
 

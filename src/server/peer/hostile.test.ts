@@ -8,7 +8,7 @@ import * as http from "node:http";
 import type * as net from "node:net";
 import test from "node:test";
 import { until } from "../../base/test-support/until.ts";
-import { concatBytes, writeUint64BE } from "../../base/binary/bytes.ts";
+import { concatBytes, uint64Bytes } from "../../base/binary/bytes.ts";
 import { PEER_REMOTES_MAX } from "../../base/limits.ts";
 import { mebibytes } from "../../base/units.ts";
 import { LeaseKeepAliveRequest } from "../../base/proto/generated/etcdserverpb/lease.ts";
@@ -21,12 +21,6 @@ import { golden } from "./test-support/golden.ts";
 import { headerLines, RawConnection } from "./test-support/raw.ts";
 
 const SENDER = 0xbn;
-
-const length = (value: number): Uint8Array => {
-  const bytes = new Uint8Array(8);
-  writeUint64BE(bytes, 0, value);
-  return bytes;
-};
 
 const messageOf = (fields: Partial<Message> & Pick<Message, "type">): Uint8Array =>
   encodeMessage(makeMessage({ to: 0xan, from: SENDER, term: 2, ...fields }));
@@ -241,23 +235,23 @@ const snapshotHead = encodeSnapshotHead(
 );
 
 for (const [what, body] of [
-  ["a length of 512 MB", length(mebibytes(512))],
+  ["a length of 512 MB", uint64Bytes(mebibytes(512))],
   ["a length of 2^64-1", new Uint8Array(8).fill(255)],
   [
     "another message",
     concatBytes([
-      length(messageOf({ type: MessageType.vote }).length),
+      uint64Bytes(messageOf({ type: MessageType.vote }).length),
       messageOf({ type: MessageType.vote }),
     ]),
   ],
   [
     "no snapshot inside",
     concatBytes([
-      length(messageOf({ type: MessageType.snapshot }).length),
+      uint64Bytes(messageOf({ type: MessageType.snapshot }).length),
       messageOf({ type: MessageType.snapshot }),
     ]),
   ],
-  ["garbage", concatBytes([length(4), Uint8Array.of(255, 255, 255, 255)])],
+  ["garbage", concatBytes([uint64Bytes(4), Uint8Array.of(255, 255, 255, 255)])],
   ["half a head", snapshotHead.subarray(0, 20)],
   ["nothing", new Uint8Array(0)],
 ] as const) {
@@ -345,7 +339,7 @@ test("senders that are not members are remembered up to a limit, and only with v
 
 for (const [what, bytes] of [
   ["garbage", new Uint8Array(100).fill(255)],
-  ["a huge length", concatBytes([Uint8Array.of(2), length(2 ** 50)])],
+  ["a huge length", concatBytes([Uint8Array.of(2), uint64Bytes(2 ** 50)])],
   ["a message for another member", framed(messageOf({ type: MessageType.vote, to: 0xccn }))],
   ["a message that is only valid inside a member", framed(messageOf({ type: MessageType.hup }))],
   ["a snapshot without its database", framed(encodeMessage(snapshotMessage()))],
@@ -385,7 +379,7 @@ test("a rejected stream is requested again on the same connection, and one that 
 });
 
 function framed(message: Uint8Array): Uint8Array {
-  return concatBytes([length(message.length), message]);
+  return concatBytes([uint64Bytes(message.length), message]);
 }
 
 function snapshotMessage(): Message {

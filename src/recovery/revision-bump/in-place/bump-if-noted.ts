@@ -14,7 +14,7 @@
  *
  * The note is removed last. A crash may repeat the bump, which does no harm, but cannot lose it.
  */
-import { writeUint64BE } from "../../../base/binary/bytes.ts";
+import { uint64Bytes } from "../../../base/binary/bytes.ts";
 import { utf8FromText } from "../../../base/binary/text.ts";
 import { silentLog } from "../../../base/platform/log.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
@@ -232,10 +232,4 @@ async function bumpDatabase(
   } finally {
     await database.close();
   }
-}
-
-function uint64Bytes(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  writeUint64BE(bytes, 0, value);
-  return bytes;
 }

@@ -6,7 +6,7 @@
  * is the last entry whose effects are in `db`. It stands still until the applied index has caught
  * up, and from then on the two are equal.
  */
-import { writeUint64BE } from "../../../base/binary/bytes.ts";
+import { uint64Bytes } from "../../../base/binary/bytes.ts";
 import type { BucketTable } from "../../../base/collections/bucket-table.ts";
 import type { ConfState, Entry } from "../../../base/proto/raft.ts";
 import { encodeConfStateJson } from "../../../storage/membership/conf-state-json.ts";
@@ -73,9 +73,9 @@ export class AppliedProgress {
   /** Writes the consistent index, its term and the configuration to `meta`, if they have changed. */
   save(table: Pick<BucketTable, "put">): void {
     if (this.#consistentIndex > this.#savedIndex) {
-      table.put(META_BUCKET, META_KEYS.consistentIndex, encodeUint64(this.#consistentIndex));
+      table.put(META_BUCKET, META_KEYS.consistentIndex, uint64Bytes(this.#consistentIndex));
       if (this.#consistentTerm > 0) {
-        table.put(META_BUCKET, META_KEYS.term, encodeUint64(this.#consistentTerm));
+        table.put(META_BUCKET, META_KEYS.term, uint64Bytes(this.#consistentTerm));
       }
       this.#savedIndex = this.#consistentIndex;
     }
@@ -84,10 +84,4 @@ export class AppliedProgress {
       this.#isConfStateUnsaved = false;
     }
   }
-}
-
-function encodeUint64(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  writeUint64BE(bytes, 0, value);
-  return bytes;
 }

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import * as fc from "fast-check";
-import { concatBytes, equalBytes, writeUint64BE } from "../../../base/binary/bytes.ts";
+import { concatBytes, equalBytes, uint64Bytes } from "../../../base/binary/bytes.ts";
 import { WireError, WireWriter } from "../../../base/binary/wire.ts";
 import { type Entry, makeMessage, type Message, MessageType } from "../../../base/proto/raft.ts";
 import { AppendDecoder, AppendEncoder } from "./append-stream.ts";
@@ -272,15 +272,10 @@ test("an entry that arrived in one chunk is not copied", () => {
 
 // ---- invalid input ------------------------------------------------------------------------------------------------
 
-const lengthField = (value: number): Uint8Array => {
-  const bytes = new Uint8Array(8);
-  writeUint64BE(bytes, 0, value);
-  return bytes;
-};
 const refusal = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
 
 test("a length above the limit is rejected before the content arrives", () => {
-  const announced = lengthField(512 * 2 ** 20);
+  const announced = uint64Bytes(512 * 2 ** 20);
   const all = new Uint8Array(8).fill(0xff);
   for (const field of [announced, all]) {
     const expected = field === all ? "WIRE_OUT_OF_RANGE" : "PEER_TOO_LARGE";
@@ -291,7 +286,7 @@ test("a length above the limit is rejected before the content arrives", () => {
     );
     assert.throws(() => new SnapshotHeadDecoder(BYTES_MAX).push(field), refusal(expected));
     assert.throws(
-      () => decodeAll(appendCodec.decoder(), [Uint8Array.of(1), lengthField(1), field]),
+      () => decodeAll(appendCodec.decoder(), [Uint8Array.of(1), uint64Bytes(1), field]),
       refusal(expected),
     );
     assert.throws(
@@ -306,11 +301,11 @@ test("entries whose total size is above the limit are rejected", () => {
   const entry = (index: number): Uint8Array => {
     const writer = new WireWriter();
     writer.uintField(1, 0).uintField(2, 0).uintField(3, index).bytesField(4, new Uint8Array(size));
-    return concatBytes([lengthField(writer.length), writer.view()]);
+    return concatBytes([uint64Bytes(writer.length), writer.view()]);
   };
   const frame = [
     Uint8Array.of(1),
-    lengthField(5),
+    uint64Bytes(5),
     entry(1),
     entry(2),
     entry(3),
@@ -326,7 +321,7 @@ test("a message with too many empty entries is rejected before objects are creat
     Uint8Array.of(0x08, MessageType.append),
     ...Array<Uint8Array>(200_000).fill(empty),
   ]);
-  const frame = [lengthField(bytes.length), bytes];
+  const frame = [uint64Bytes(bytes.length), bytes];
   assert.throws(() => decodeAll(messageCodec.decoder(), frame), refusal("PEER_TOO_LARGE"));
   assert.throws(
     () => decodeAll(appendCodec.decoder(), [Uint8Array.of(2), ...frame]),
@@ -340,7 +335,7 @@ test("an unknown frame type, a gap between entries, and other messages in an app
     refusal("PEER_MALFORMED"),
   );
   const entry = new WireWriter().uintField(1, 0).uintField(2, 0).uintField(3, 7).finish();
-  const frame = [Uint8Array.of(1), lengthField(1), lengthField(entry.length), entry];
+  const frame = [Uint8Array.of(1), uint64Bytes(1), uint64Bytes(entry.length), entry];
   assert.throws(() => decodeAll(appendCodec.decoder(), frame), refusal("PEER_MALFORMED"));
   const vote = encodeAll(messageCodec.encoder(), [
     makeMessage({ type: MessageType.vote, from: 1n, to: 2n }),
@@ -360,7 +355,7 @@ test("a term of 2^64-1 is rejected", () => {
     1,
   );
   assert.throws(
-    () => decodeAll(messageCodec.decoder(), [lengthField(bytes.length), bytes]),
+    () => decodeAll(messageCodec.decoder(), [uint64Bytes(bytes.length), bytes]),
     refusal("WIRE_OUT_OF_RANGE"),
   );
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { silentLog } from "../../src/base/platform/log.ts";
 import { nodePlatform } from "../../src/base/platform/node/exports.ts";
-import { rebuild } from "../../src/backup/continuous/reading/rebuild-from-timeline.ts";
+import { rebuildFromTimeline } from "../../src/backup/continuous/reading/rebuild-from-timeline.ts";
 import { mustHaveTimeline } from "../../src/backup/continuous/reading/timeline.ts";
 import { openBackupDependencies } from "../../src/backup/continuous/node/dependencies.ts";
 import { ArchiverProcess, storeIn } from "../support/archiver-process.ts";
@@ -33,7 +33,7 @@ async function restoredHash(url: string, database: string): Promise<number | und
   const d = await openBackupDependencies({ url }, { ...nodePlatform(), log: silentLog });
   const timeline = await mustHaveTimeline(d);
   let hash: number | undefined;
-  await rebuild(d, timeline, {
+  await rebuildFromTimeline(d, timeline, {
     database,
     end: await timeline.end(),
     onEnd: async ({ tables }) => {

@@ -8,7 +8,7 @@ import type { SeededRandom } from "../../../src/base/test-support/seeded-random.
 import { BackupError } from "../../../src/backup/service/errors.ts";
 import type { BackupDependencies } from "../../../src/backup/continuous/dependencies.ts";
 import { Catalog } from "../../../src/backup/continuous/reading/catalog.ts";
-import { rebuildPoint } from "../../../src/backup/continuous/reading/rebuild-from-backup.ts";
+import { rebuildFromBackup } from "../../../src/backup/continuous/reading/rebuild-from-backup.ts";
 import type { BackupPoint } from "../../../src/backup/continuous/reading/backup-point.ts";
 import { restoreBackup } from "../../../src/backup/continuous/restore.ts";
 import { openBolt } from "../../../src/storage/bolt/open.ts";
@@ -135,7 +135,7 @@ export class BackupChecks {
     const d = this.workstation(oldestKey);
     try {
       const restore = Catalog.open(d).then((catalog) =>
-        rebuildPoint(d, catalog, { database: DATABASE, point }),
+        rebuildFromBackup(d, catalog, { database: DATABASE, point }),
       );
       await this.#stage.world.ends("the restore ends", restore);
     } catch (error) {

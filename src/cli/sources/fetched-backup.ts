@@ -12,7 +12,7 @@ import {
   type FetchNeed,
   type FetchResult,
 } from "../../backup/continuous/reading/fetch.ts";
-import { rebuildPoint } from "../../backup/continuous/reading/rebuild-from-backup.ts";
+import { rebuildFromBackup } from "../../backup/continuous/reading/rebuild-from-backup.ts";
 import { CodedError } from "../../base/errors.ts";
 import { layoutOfMember } from "../../storage/data-directory/layout.ts";
 import type { ClusterTip } from "../../readers/cluster/backup-reach.ts";
@@ -118,7 +118,7 @@ export function withFetchedDatabase<Value>(
     const { warnings } = await withBackupStorage(platform, url, flags, async (dependencies) => {
       const catalog = await Catalog.open(dependencies);
       return withPhaseBars((onProgress) =>
-        rebuildPoint(dependencies, catalog, { ...options, onProgress }),
+        rebuildFromBackup(dependencies, catalog, { ...options, onProgress }),
       );
     });
     for (const warning of warnings) note(warning);

@@ -9,7 +9,7 @@
 import { dirname, resolve } from "node:path";
 import type { BackupPoint } from "../../backup/continuous/reading/backup-point.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";
-import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/rebuild-for-restore.ts";
+import { rebuildForRestore } from "../../backup/continuous/reading/rebuild-for-restore.ts";
 import { SNAPSHOT_OF_BACKUP } from "../../base/addresses/url-as-path.ts";
 import { ReplayError } from "../../recovery/replay/errors.ts";
 import { appendDigest, recover, type Recovered } from "../../recovery/replay/recover.ts";
@@ -182,7 +182,7 @@ async function recoverFromBackup(
     const catalog = await Catalog.open(dependencies);
     try {
       const rebuilt = await withPhaseBars((onProgress) =>
-        recoverBackupPoint(dependencies, catalog, { ...options, onProgress }),
+        rebuildForRestore(dependencies, catalog, { ...options, onProgress }),
       );
       await appendDigest(dependencies, database);
       await disk.rename(database, output);

@@ -29,7 +29,7 @@ import { fakeCodec, MemoryStore } from "../test-support/memory-store.ts";
 import { keysOf, makeSample, type Objects, type Sample } from "../test-support/sample.ts";
 import { DEFAULT_TIMING } from "../writing/options.ts";
 import { Catalog } from "./catalog.ts";
-import { rebuildPoint, type PointOptions } from "./rebuild-from-backup.ts";
+import { rebuildFromBackup, type PointOptions } from "./rebuild-from-backup.ts";
 
 const PEER_URL = "http://localhost:2380";
 const BOMB = utf8FromText("bomb");
@@ -159,7 +159,10 @@ async function rebuildOnly(
   const machine = machineOf(new SimDisk(), 5);
   const d = dependenciesOf(machine, new MemoryStore(objects), codecWith({ identity: 9 }));
   const work = async (): Promise<Reached> => {
-    const rebuilt = await rebuildPoint(d, await Catalog.open(d), { ...options, database: "/db" });
+    const rebuilt = await rebuildFromBackup(d, await Catalog.open(d), {
+      ...options,
+      database: "/db",
+    });
     const point = `${rebuilt.timeline}/${rebuilt.index}`;
     await assertKeys(d, "/db", point, rebuilt.revision);
     return { point, warnings: rebuilt.warnings };

@@ -14,7 +14,7 @@ import { fakeCodec, MemoryStore } from "../test-support/memory-store.ts";
 import { keysOf, makeSample, type Objects } from "../test-support/sample.ts";
 import { Catalog } from "./catalog.ts";
 import { fetchBackup, type FetchResult, type FetchNeed } from "./fetch.ts";
-import { rebuildPoint } from "./rebuild-from-backup.ts";
+import { rebuildFromBackup } from "./rebuild-from-backup.ts";
 import { verifyBackup, type BackupReport } from "./verify.ts";
 
 let objects: Objects;
@@ -87,13 +87,13 @@ const endsOf = (keys: readonly string[]): number[] =>
 const without = (key: string): Objects => new Map([...objects].filter(([each]) => each !== key));
 
 test("a state needs one snapshot, and the objects between it and the point, each once", async () => {
-  const newest = await reading((d, catalog) => rebuildPoint(d, catalog, { database: "/db" }));
+  const newest = await reading((d, catalog) => rebuildFromBackup(d, catalog, { database: "/db" }));
   assert.deepEqual([newest.index, newest.reads.snapshots], [last, [newer.index]]);
   const after = endsOf(keysOf(objects, /^merged\/000002/)).filter((index) => index > newer.index);
   assert.deepEqual(endsOf(newest.reads.merged), after);
   assert.equal(new Set(newest.reads.single).size, newest.reads.single.length);
   const early = await reading((d, catalog) =>
-    rebuildPoint(d, catalog, { database: "/db", point: { revision: older.revision + 2 } }),
+    rebuildFromBackup(d, catalog, { database: "/db", point: { revision: older.revision + 2 } }),
   );
   const { snapshots, merged, single } = early.reads;
   assert.deepEqual(
@@ -101,7 +101,7 @@ test("a state needs one snapshot, and the objects between it and the point, each
     [older.revision + 2, [older.index], 1, []],
   );
   const timed = await reading((d, catalog) =>
-    rebuildPoint(d, catalog, { database: "/db", point: { time: early.at } }),
+    rebuildFromBackup(d, catalog, { database: "/db", point: { time: early.at } }),
   );
   const head = keysOf(objects, /^log\/000002/).slice(-1); // it says whether a clock was set back
   assert.deepEqual([timed.index, timed.reads], [early.index, { ...early.reads, single: head }]);

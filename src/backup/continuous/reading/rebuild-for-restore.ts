@@ -22,13 +22,13 @@ import {
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";
 import type { Catalog } from "./catalog.ts";
-import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./rebuild-from-backup.ts";
+import { rebuildFromBackup, type PointOptions, type RebuiltPoint } from "./rebuild-from-backup.ts";
 import { keepsAccess, maybeNewestSnapshot, maybeSnapshotAccess } from "./unchanged-access.ts";
 
-export type RecoverPointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage" | "skipsKeys"> &
+export type RestorePointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage" | "skipsKeys"> &
   AccessOption;
 
-export interface RecoveredPoint extends RebuiltPoint {
+export interface RestorePoint extends RebuiltPoint {
   /**
    * How the users and roles differ from the newest ones in the backup. Undefined if the end of the
    * newest timeline was recovered without a point, so that there is nothing to compare.
@@ -49,15 +49,15 @@ const NOT_READ: FinalAccess = { access: undefined, fault: undefined };
 /**
  * Writes the state at a point to `options.database`, without the access that was withdrawn since.
  *
- * @throws the errors of `rebuildPoint`
+ * @throws the errors of `rebuildFromBackup`
  */
-export async function recoverPoint(
+export async function rebuildForRestore(
   dependencies: BackupDependencies,
   catalog: Catalog,
-  options: RecoverPointOptions,
-): Promise<RecoveredPoint> {
+  options: RestorePointOptions,
+): Promise<RestorePoint> {
   // 1. Rebuild the state. If it is the newest state of the backup, nothing was withdrawn since.
-  const rebuilt = await rebuildPoint(dependencies, catalog, options);
+  const rebuilt = await rebuildFromBackup(dependencies, catalog, options);
   const lastNumber = await lastOfHistory(catalog, rebuilt.timeline);
   const newestNumber = catalog.newest.timeline.number;
   const isAtEndOfHistory = options.point === undefined && lastNumber === rebuilt.timeline;
@@ -131,7 +131,7 @@ async function readLaterAccess(
   catalog: Catalog,
   { timeline, snapshot, index }: RebuiltPoint,
   lastNumber: number,
-  options: RecoverPointOptions,
+  options: RestorePointOptions,
 ): Promise<FinalAccess> {
   // If there is a later snapshot, the way to the end is shorter from there.
   const newestSnapshot = await maybeNewestSnapshot(catalog, lastNumber);
@@ -152,7 +152,7 @@ async function readFinalAccess(
   dependencies: BackupDependencies,
   catalog: Catalog,
   timelineNumber: number,
-  options: RecoverPointOptions,
+  options: RestorePointOptions,
 ): Promise<FinalAccess> {
   const download = { database: scratchPathOf(options), onProgress: options.onProgress };
   const access = await maybeSnapshotAccess(dependencies, catalog, timelineNumber, download);
@@ -171,12 +171,12 @@ async function replayForAccess(
   dependencies: BackupDependencies,
   catalog: Catalog,
   timelineNumber: number,
-  options: RecoverPointOptions,
+  options: RestorePointOptions,
 ): Promise<FinalAccess> {
   const { onProgress, acceptLoss, restoreAccess } = options;
   const database = scratchPathOf(options);
   try {
-    const { damage } = await rebuildPoint(dependencies, catalog, {
+    const { damage } = await rebuildFromBackup(dependencies, catalog, {
       database,
       timeline: timelineNumber,
       onProgress,
@@ -198,6 +198,6 @@ async function replayForAccess(
 }
 
 /** Returns the path of the scratch database with the newest state. */
-function scratchPathOf({ database }: RecoverPointOptions): string {
+function scratchPathOf({ database }: RestorePointOptions): string {
   return `${database}.newest`;
 }

@@ -11,7 +11,11 @@ import { timeText } from "./advice.ts";
 import type { BackupPoint } from "./backup-point.ts";
 import { skippedSnapshotWarning } from "./base-snapshot.ts";
 import type { Catalog } from "./catalog.ts";
-import { rebuild, type RebuildOptions, type RebuiltState } from "./rebuild-from-timeline.ts";
+import {
+  rebuildFromTimeline,
+  type RebuildOptions,
+  type RebuiltState,
+} from "./rebuild-from-timeline.ts";
 import { headOrFault } from "./timeline.ts";
 
 export interface PointOptions extends Pick<
@@ -38,7 +42,7 @@ export interface RebuiltPoint extends RebuiltState {
  * @throws BackupError, with `BACKUP_NOT_FOUND` if the timeline lacks the point
  * @throws DiskError
  */
-export async function rebuildPoint(
+export async function rebuildFromBackup(
   dependencies: BackupDependencies,
   catalog: Catalog,
   options: PointOptions,
@@ -50,7 +54,7 @@ export async function rebuildPoint(
   const point = chosen.index === undefined ? options.point : { index: chosen.index };
 
   return withAdviceOnOtherTimelines(catalog, timeline.number, async () => {
-    const rebuilt = await rebuild(dependencies, timeline, {
+    const rebuilt = await rebuildFromTimeline(dependencies, timeline, {
       database,
       end,
       point,

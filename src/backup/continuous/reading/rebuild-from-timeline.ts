@@ -6,7 +6,8 @@
  * backup: snapshots, and the log after them in numbered _frames_ (`timeline.ts`).
  *
  * Restores, rehearsals (the leader's periodic test restores) and `archive verify` all call
- * `rebuild`. `rebuild-from-backup.ts` adds the choice of the timeline.
+ * `rebuildFromTimeline`. `rebuild-from-backup.ts` adds the choice of the timeline, and
+ * `rebuild-for-restore.ts` adds the newest users and roles to that.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.ts";
@@ -73,7 +74,7 @@ interface ReachedTime {
  * @throws BackupError. For damage in the log, it names the newest point that can be restored.
  * @throws DiskError
  */
-export async function rebuild(
+export async function rebuildFromTimeline(
   dependencies: BackupDependencies,
   timeline: Timeline,
   givenOptions: RebuildOptions,

@@ -12,7 +12,7 @@ import type { BackupDependencies } from "../dependencies.ts";
 import { KEY_ADVICE } from "./advice.ts";
 import type { Catalog } from "./catalog.ts";
 import type { OpenedTimeline } from "./opened-timeline.ts";
-import { rebuild, type RebuildOptions } from "./rebuild-from-timeline.ts";
+import { rebuildFromTimeline, type RebuildOptions } from "./rebuild-from-timeline.ts";
 import { checkTimeline, type TimelineReport } from "./timeline-check.ts";
 
 /** The newest state, as the test restores have made it. */
@@ -91,7 +91,7 @@ async function restoreTwice(
   const warnings: string[] = [];
   for (const base of bases.toReversed()) {
     try {
-      const { findings } = await rebuild(dependencies, timeline, {
+      const { findings } = await rebuildFromTimeline(dependencies, timeline, {
         ...options,
         end,
         index: to,

@@ -4,7 +4,7 @@ import { entryAt } from "../../archive/arrival-times.ts";
 import { BackupFixture } from "../test-support/fixture.ts";
 import { Catalog } from "./catalog.ts";
 import { fetchBackup } from "./fetch.ts";
-import { rebuildPoint } from "./rebuild-from-backup.ts";
+import { rebuildFromBackup } from "./rebuild-from-backup.ts";
 
 const HOUR = 3600 * 1000;
 const DAY = 24 * HOUR;
@@ -24,7 +24,10 @@ async function writeAfter(
 async function restoredAt(f: BackupFixture, time: number): Promise<number> {
   return (
     await f.until(
-      rebuildPoint(f.d, await Catalog.open(f.d), { database: "/data/then.db", point: { time } }),
+      rebuildFromBackup(f.d, await Catalog.open(f.d), {
+        database: "/data/then.db",
+        point: { time },
+      }),
     )
   ).index;
 }

@@ -17,7 +17,7 @@ import {
 import { Backup } from "../backup.ts";
 import type { Codec } from "../codec.ts";
 import type { BackupDependencies } from "../dependencies.ts";
-import { rebuild, type RebuiltState } from "../reading/rebuild-from-timeline.ts";
+import { rebuildFromTimeline, type RebuiltState } from "../reading/rebuild-from-timeline.ts";
 import { mustHaveTimeline } from "../reading/timeline.ts";
 import { DEFAULT_TIMING, type BackupTiming } from "../writing/options.ts";
 import { fakeCodec, MemoryStore } from "./memory-store.ts";
@@ -148,11 +148,11 @@ export class BackupFixture {
     const timeline = await mustHaveTimeline(d);
     let hash = 0;
     const end = await timeline.end();
-    const onEnd: Parameters<typeof rebuild>[2]["onEnd"] = async ({ tables }) => {
+    const onEnd: Parameters<typeof rebuildFromTimeline>[2]["onEnd"] = async ({ tables }) => {
       hash = (await tables.store.hashKv(0)).hash;
     };
     const rebuilt = await this.until(
-      rebuild(d, timeline, { database: "/data/restored.db", end, index, onEnd }),
+      rebuildFromTimeline(d, timeline, { database: "/data/restored.db", end, index, onEnd }),
     );
     return { ...rebuilt, hash };
   }

@@ -11,7 +11,7 @@ import type { BackupSource, KeysHash, Rehearsal } from "../../../service/contrac
 import { BackupError } from "../../../service/errors.ts";
 import type { BackupDependencies } from "../../dependencies.ts";
 import { checkSnapshot } from "../../reading/download.ts";
-import { rebuild } from "../../reading/rebuild-from-timeline.ts";
+import { rebuildFromTimeline } from "../../reading/rebuild-from-timeline.ts";
 import type { Timeline } from "../../reading/timeline.ts";
 import type { Pace } from "../pacer.ts";
 
@@ -54,7 +54,7 @@ export async function rehearse(
 
   // 3. Rebuild that state from the backup, and hash it.
   let restoredHash: number | undefined;
-  const { index, skipped, findings } = await rebuild(dependencies, timeline, {
+  const { index, skipped, findings } = await rebuildFromTimeline(dependencies, timeline, {
     database,
     end: await timeline.end(),
     index: appliedIndex,

@@ -68,14 +68,14 @@ export function describeViolation(violation: Violation): string {
   const head = `${violation.rule}: ${violation.detail}`;
   return violation.operations.length === 0
     ? head
-    : `${head}\n${drawTimeline(violation.operations)}`;
+    : `${head}\n${drawOperations(violation.operations)}`;
 }
 
 /**
  * Operations in the order of their calls, one per line, each with its span of time. The scale shows
  * the order, not the duration.
  */
-function drawTimeline(operations: readonly Operation[]): string {
+function drawOperations(operations: readonly Operation[]): string {
   const rows = [...new Set(operations)].sort((a, b) => a.called - b.called || a.id - b.id);
   const positions = rows.flatMap((row) => [
     row.called,

@@ -4,7 +4,7 @@
  * those writes must stay.
  */
 import { ReplayError } from "../../recovery/replay/errors.ts";
-import type { Steps, Timeline } from "./key-history.ts";
+import type { Steps, KeyHistory } from "./key-history.ts";
 
 /** A range of entry indexes or of revisions. Both `first` and `last` are included. */
 export interface ExceptedRange {
@@ -21,19 +21,18 @@ export interface Exceptions {
 }
 
 /**
- * Returns the steps with the excepted requests marked. A step is one revision in the timeline, the
- * rebuilt history of the keys (`key-history.ts`). A later read of their changes throws
+ * Returns the steps with the excepted requests marked. A later read of their changes throws
  * `REPLAY_NOT_REACHED` if it meets a step whose index or revision is not known.
  */
 export function withExceptions(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   steps: Steps,
   { unit, ranges }: Exceptions,
 ): Steps {
   const isExcepted = (step: number): boolean => {
     // The undo of a Kubernetes namespace follows its volumes beyond the end of the range.
     if (step > steps.last) return false;
-    const number = timeline.historyPositionOf(step)[unit];
+    const number = keyHistory.historyPositionOf(step)[unit];
     if (number === undefined) {
       const detail = `--except cannot be applied, because the ${unit} of a request in the range is not certain: name the range and its exceptions by the indexes that \`walnut log\` shows`;
       throw new ReplayError("REPLAY_NOT_REACHED", detail);

@@ -5,10 +5,10 @@
  * The request itself does not have them: a log entry says `delete app/`, but not which keys existed
  * or what they held. An old value survives only in a database, until a compaction removes it, and
  * in the earlier log entry that wrote it, until that segment is purged. So an undo rebuilds the
- * history of the keys in a scratch store, which is called a timeline (`key-history.ts`). The old
- * value of a key is what that store has just before the first selected request that changed the
- * key. `key-changes.ts` finds that request, which can be a later request if `--except` leaves some
- * out.
+ * history of the keys in a scratch store. That is the _key history_, and its revisions are called
+ * _steps_ (`key-history.ts`). The old value of a key is what that store has just before the first
+ * selected request that changed the key. `key-changes.ts` finds that request, which can be a later
+ * request if `--except` leaves some out.
  *
  * There are two ways to rebuild the history:
  *
@@ -48,18 +48,18 @@ import { BoltError } from "../../storage/bolt/errors.ts";
 import { MvccError } from "../../storage/mvcc/errors.ts";
 import { WalError } from "../../storage/wal/errors.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
-import { withDeducedTimeline } from "./deduced/deduce.ts";
+import { withDeducedHistory } from "./deduced/deduce.ts";
 import { type Exceptions, withExceptions } from "./exceptions.ts";
 import { findNamespaceDeletion } from "./kubernetes/namespace-deletion.ts";
 import { Plan, type Gap } from "./plan.ts";
-import { isOldEnough, withReplayedTimeline } from "./replayed-history.ts";
+import { isOldEnough, withReplayedHistory } from "./replayed-history.ts";
 import {
   FIRST_CHANGE_REVISION,
   type HistoryPosition,
   type LocatedRequests,
   type Points,
   type Steps,
-  type Timeline,
+  type KeyHistory,
 } from "./key-history.ts";
 
 export interface PlanOptions extends Sources {
@@ -136,7 +136,7 @@ export async function visitPlan(
         for (const database of named) await checkBaseKeys(heldDependencies, walDir, database);
       }
 
-      // 3. Look for a timeline that has the requests.
+      // 3. Look for a key history that has the requests.
       const databases = [...own.found, ...named];
       await new PlanSearch(heldDependencies, options, databases, own.unusable, visit).run();
     });
@@ -148,7 +148,7 @@ export async function visitPlan(
   }
 }
 
-/** Makes one timeline after another, until a timeline has the selected requests. */
+/** Makes one key history after another, until one has the selected requests. */
 class PlanSearch {
   readonly #dependencies: ReplayDependencies;
   readonly #options: PlanOptions;
@@ -219,7 +219,7 @@ class PlanSearch {
   }
 
   /**
-   * Looks for the requests in a replayed timeline.
+   * Looks for the requests in a replayed key history.
    *
    * @returns whether the replay has worked, even if it did not have the requests. It fails if the
    *   log does not continue the base, or if one of them cannot be read
@@ -228,10 +228,10 @@ class PlanSearch {
     const { points, scratch, onProgress = ignoreProgress } = this.#options;
     const committedTo = lastAppliedIndex(this.#databases);
     try {
-      const failure = await withReplayedTimeline(
+      const failure = await withReplayedHistory(
         this.#dependencies,
         { walDir, base, points, committedTo, scratch, onProgress },
-        (timeline, located) => this.#tryTimeline(timeline, located, undefined),
+        (keyHistory, located) => this.#tryKeyHistory(keyHistory, located, undefined),
       );
       if (failure !== undefined && points !== undefined) this.#failures.add(failure);
       return true;
@@ -253,7 +253,7 @@ class PlanSearch {
     }
   }
 
-  /** Looks for the requests in a deduced timeline. If a database is damaged, it tries without it. */
+  /** Looks for the requests in a deduced key history. It does without a damaged database. */
   async #tryDeduction(walDir: string | undefined): Promise<void> {
     const { points, scratch, onProgress = ignoreProgress } = this.#options;
     const databases = this.#databases;
@@ -265,17 +265,17 @@ class PlanSearch {
       onProgress,
     };
     try {
-      await withDeducedTimeline(this.#dependencies, options, async (timeline) => {
+      await withDeducedHistory(this.#dependencies, options, async (keyHistory) => {
         // The stretch is the part of the log that was used. It is noted among the failures in
         // advance, because they are shown only if the whole search fails.
-        const { stretch, backup } = timeline;
+        const { stretch, backup } = keyHistory;
         if (walDir !== undefined) {
           this.#failures.add(
             `the log has the entries ${stretch.first} to ${stretch.last} as committed`,
           );
         }
-        const located = points === undefined ? undefined : timeline.locate(points, this.#prefix);
-        await this.#tryTimeline(timeline, located, { firstIndex: stretch.first, backup });
+        const located = points === undefined ? undefined : keyHistory.locate(points, this.#prefix);
+        await this.#tryKeyHistory(keyHistory, located, { firstIndex: stretch.first, backup });
       });
     } catch (error) {
       const damaged = databases.find(({ path }) => isDatabaseDamage(error) && error.path === path);
@@ -286,13 +286,13 @@ class PlanSearch {
   }
 
   /**
-   * Makes the plan and visits it, if the timeline has the requests. `gap` describes the part of the
-   * history that a deduced timeline lacks, and is undefined for a replayed timeline.
+   * Makes the plan and visits it, if the key history has the requests. `gap` describes the part of
+   * the history that a deduced key history lacks, and is undefined for a replayed key history.
    *
    * @param located undefined if the user has named no points, but only a namespace
    */
-  async #tryTimeline(
-    timeline: Timeline,
+  async #tryKeyHistory(
+    keyHistory: KeyHistory,
     located: LocatedRequests | undefined,
     gap: Gap | undefined,
   ): Promise<void> {
@@ -303,20 +303,20 @@ class PlanSearch {
     // The root is the key prefix of the API server that has deleted the namespace, if known.
     let root: string | undefined;
     if (requests === undefined) {
-      const deletion = findNamespaceDeletion(timeline, name!, prefix);
+      const deletion = findNamespaceDeletion(keyHistory, name!, prefix);
       if (deletion === undefined) return;
-      requests = requestsOfSteps(timeline, deletion.steps);
+      requests = requestsOfSteps(keyHistory, deletion.steps);
       root = deletion.root;
     }
     if (exceptions !== undefined) {
-      requests = { ...requests, steps: withExceptions(timeline, requests.steps, exceptions) };
+      requests = { ...requests, steps: withExceptions(keyHistory, requests.steps, exceptions) };
     }
 
     const namespace = name === undefined ? undefined : { name, root };
-    const plan = new Plan(timeline, requests, { prefix, isWholeKey, namespace }, gap);
+    const plan = new Plan(keyHistory, requests, { prefix, isWholeKey, namespace }, gap);
     this.#isFound = true;
 
-    // If one point is an index and the other a revision, only the timeline shows their order.
+    // If one point is an index and the other a revision, only the key history shows their order.
     if (isReversed(requests.from, requests.to)) throw reversedPointsError();
     await this.#visit(plan);
   }
@@ -383,9 +383,9 @@ function reversedPointsError(): ReplayError {
   );
 }
 
-function requestsOfSteps(timeline: Timeline, steps: Steps): LocatedRequests {
-  const from = timeline.historyPositionOf(steps.first);
-  const to = timeline.historyPositionOf(steps.last);
+function requestsOfSteps(keyHistory: KeyHistory, steps: Steps): LocatedRequests {
+  const from = keyHistory.historyPositionOf(steps.first);
+  const to = keyHistory.historyPositionOf(steps.last);
   return { steps, from, to, rejection: undefined, isIncomplete: false };
 }
 

@@ -1,6 +1,5 @@
 /**
- * Sums up for `walnut undo` what a range of steps did to each key. A step is one revision in the
- * timeline, which is the rebuilt history of the keys in a scratch store (`key-history.ts`).
+ * Sums up for `walnut undo` what a range of steps did to each key.
  *
  * However often the steps have changed a key, only two states matter for an undo: the state before
  * the key's first change, which is its old value, and the state after the last step.
@@ -16,8 +15,8 @@ import {
   type KeyChange,
   type KeyState,
   type Steps,
-  type Timeline,
-  type TimelineRow,
+  type KeyHistory,
+  type HistoryRow,
   type VersionOutline,
 } from "./key-history.ts";
 
@@ -28,14 +27,14 @@ type KeyPredicate = (key: Uint8Array) => boolean;
  * first changes. A key that the steps have created and deleted again is left out.
  */
 export function* changesIn(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   steps: Steps,
   isWanted: KeyPredicate,
 ): Generator<KeyChange> {
-  const { store, memoryLimitBytes } = timeline;
+  const { store, memoryLimitBytes } = keyHistory;
   const keys = withOldKeyValues(store, keyStepsIn(store, steps, isWanted), memoryLimitBytes);
   for (const { key, first, last, oldKeyValue } of keys) {
-    const change = describeChange(timeline, key, { first, last }, oldKeyValue);
+    const change = describeChange(keyHistory, key, { first, last }, oldKeyValue);
     if (!isSameState(change.before, change.after)) yield change;
   }
 }
@@ -47,12 +46,12 @@ export function* changesIn(
  * of one deletion are scattered over the file, and the file may be larger than the memory.
  */
 export function mapChangesIn<Result extends object>(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   steps: Steps,
   isWanted: KeyPredicate,
   map: (change: KeyChange) => Result,
 ): Result[] {
-  const { store } = timeline;
+  const { store } = keyHistory;
 
   // The file is sorted by revision, and the key index has the revision of each old value. A key
   // without an old value is sorted by its first change.
@@ -65,15 +64,15 @@ export function mapChangesIn<Result extends object>(
 
   const results = keys.map((): Result | undefined => undefined);
   for (const { keyText, first, last, position } of keys) {
-    const change = changeOf(timeline, bytesFromLatin1(keyText), { first, last });
+    const change = changeOf(keyHistory, bytesFromLatin1(keyText), { first, last });
     if (!isSameState(change.before, change.after)) results[position] = map(change);
   }
   return results.filter((result) => result !== undefined);
 }
 
 /** Returns what the steps did to one key. The first of the steps must have changed that key. */
-export function changeOf(timeline: Timeline, key: Uint8Array, steps: Steps): KeyChange {
-  return describeChange(timeline, key, steps, keyValueAt(timeline.store, key, steps.first - 1));
+export function changeOf(keyHistory: KeyHistory, key: Uint8Array, steps: Steps): KeyChange {
+  return describeChange(keyHistory, key, steps, keyValueAt(keyHistory.store, key, steps.first - 1));
 }
 
 /** Returns a copy of a change without its values. The copy keeps no page of the store in memory. */
@@ -134,7 +133,7 @@ function* lastRunsIn(
  * first if the key's previous version is older than the steps. That test fails only for a key that
  * is deleted and then created again, so only such keys are remembered.
  */
-function* firstRowsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Generator<TimelineRow> {
+function* firstRowsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Generator<HistoryRow> {
   const { first, last } = steps;
   const recreatedKeys = new Set<string>();
   for (const row of rowsIn(store, steps)) {
@@ -154,28 +153,28 @@ function* firstRowsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Gener
 }
 
 /**
- * Whether a step is left out because it is not known to belong to the selected requests. Only a
- * timeline that was inferred from an incomplete log has such steps (`deduced/deduce.ts`).
+ * Whether a step is left out because it is not known to belong to the selected requests. Only a key
+ * history that was inferred from an incomplete log has such steps (`deduced/deduce.ts`).
  */
 function isIgnored({ ignored }: Steps, step: number): boolean {
   return ignored !== undefined && step >= ignored.first && step <= ignored.last;
 }
 
 function describeChange(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   key: Uint8Array,
   steps: Steps,
   oldKeyValue: KeyValue | undefined,
 ): KeyChange {
-  const { store } = timeline;
+  const { store } = keyHistory;
   const newestStep = store.newestChangeOf(key) ?? steps.first;
   return {
     key,
-    before: timeline.stateBefore(key, steps.first, oldKeyValue),
-    after: timeline.stateOf(keyValueAt(store, key, steps.last)),
+    before: keyHistory.stateBefore(key, steps.first, oldKeyValue),
+    after: keyHistory.stateOf(keyValueAt(store, key, steps.last)),
     steps,
     isChangedLater: newestStep > steps.last,
-    newestRevision: timeline.historyPositionOf(newestStep).revision,
+    newestRevision: keyHistory.historyPositionOf(newestStep).revision,
   };
 }
 

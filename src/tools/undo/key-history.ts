@@ -1,12 +1,11 @@
 /**
- * A timeline lists the changes of keys in their order, so that `walnut undo` can look up what a key
- * was before a request. `find-plan.ts` explains the two ways in which a timeline is made: the log
- * is replayed, or else its effects are deduced. The word has nothing to do with the timelines of a
- * backup.
+ * A key history lists the changes of keys in their order, so that `walnut undo` can look up what a
+ * key was before a request. `find-plan.ts` explains the two ways in which a key history is made:
+ * the log is replayed, or else its effects are deduced.
  *
- * The changes are kept in a scratch MVCC store, since they may not fit into memory. A revision of
- * that store is called a step. In a replayed timeline, the steps are the cluster's revisions. In a
- * deduced timeline they are not, and `Timeline.historyPositionOf` translates them where it can.
+ * The changes are kept in a scratch MVCC store, since they may not fit into memory. In a replayed
+ * key history, the steps are the cluster's revisions. In a deduced key history they are not, and
+ * `KeyHistory.historyPositionOf` translates them where it can.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { CodedError } from "../../base/errors.ts";
@@ -82,7 +81,7 @@ export interface Steps {
   readonly isExcepted?: (step: number) => boolean;
 }
 
-/** The selected requests, as they were found in a timeline. */
+/** The selected requests, as they were found in a key history. */
 export interface LocatedRequests {
   /** The steps that the requests have made. */
   readonly steps: Steps;
@@ -94,7 +93,7 @@ export interface LocatedRequests {
   readonly isIncomplete: boolean;
 }
 
-export interface Timeline {
+export interface KeyHistory {
   /** The scratch store. Its key-values must be interpreted with `stateOf`. */
   readonly store: Store;
   /** The memory limit of this process, or undefined if it is not known. */
@@ -137,7 +136,7 @@ export interface KeyChange<Value = Version> {
   readonly steps: Steps;
   /** Whether a step after these steps has changed or deleted the key again. */
   readonly isChangedLater: boolean;
-  /** The revision of the key's newest change in the timeline, or undefined if it is not known. */
+  /** The revision of the key's newest change in the key history, if it is known. */
   readonly newestRevision: number | undefined;
 }
 
@@ -145,7 +144,7 @@ export interface KeyChange<Value = Version> {
 export type ChangeOutline = KeyChange<VersionOutline>;
 
 /** One change of one key in the scratch store. */
-export interface TimelineRow {
+export interface HistoryRow {
   readonly step: number;
   readonly key: Uint8Array;
   /** Undefined for a tombstone. */
@@ -154,7 +153,7 @@ export interface TimelineRow {
 
 /**
  * Returns the key-value that the store has for a key after a step. The compact revision is ignored,
- * because a timeline keeps its history from `firstStep` on.
+ * because the store keeps all changes from `firstStep` on.
  */
 export function keyValueAt(store: Store, key: Uint8Array, step: number): KeyValue | undefined {
   const encoded = store.keyValueBefore(latin1FromBytes(key), step + 1, 0);
@@ -162,11 +161,11 @@ export function keyValueAt(store: Store, key: Uint8Array, step: number): KeyValu
 }
 
 /** Yields all rows from the first to the last step, in the order in which they were written. */
-export function* rowsIn(store: Store, { first, last }: Steps): Generator<TimelineRow> {
+export function* rowsIn(store: Store, { first, last }: Steps): Generator<HistoryRow> {
   let nextStep = first;
   let nextSubRevision = 0;
   for (;;) {
-    const rows: TimelineRow[] = [];
+    const rows: HistoryRow[] = [];
     store.visitHistory(
       nextStep,
       (step, isTombstone, bytes, start, end, subRevision) => {

@@ -136,7 +136,7 @@ class Batch {
   #readKeyValue(position: number): Uint8Array | undefined {
     if (this.#oldRevisions[position] === 0) return undefined;
     const key = latin1FromBytes(this.#keys.get(position)!);
-    // The compact revision is ignored, because the timeline keeps its history.
+    // The compact revision is ignored, because the store keeps all changes.
     return this.#store.keyValueBefore(key, this.#firstSteps[position]!, 0);
   }
 }

@@ -3,10 +3,9 @@
  * which they must be written.
  *
  * There may be millions of keys, so a plan does not hold their values, but reads them on demand
- * from its timeline, which is the rebuilt history of the keys (`key-history.ts`). The revisions of
- * a timeline are called steps. Plain keys, which are not Kubernetes objects, come first and are not
- * held at all. Kubernetes objects must be sorted (`kubernetes/write-order.ts`), so the plan holds
- * an outline of each object: its change without the values.
+ * from its key history. Plain keys, which are not Kubernetes objects, come first and are not held
+ * at all. Kubernetes objects must be sorted (`kubernetes/write-order.ts`), so the plan holds an
+ * outline of each object: its change without the values.
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { CodedError } from "../../base/errors.ts";
@@ -23,7 +22,7 @@ import {
   type KeyState,
   type LocatedRequests,
   type Steps,
-  type Timeline,
+  type KeyHistory,
 } from "./key-history.ts";
 
 /** Selects the keys that a plan considers. */
@@ -61,7 +60,7 @@ export interface Warning {
 /** The public part of a `Plan`. A plan from the history of a server has this shape, too. */
 export type UndoPlan = Pick<Plan, keyof Plan>;
 
-/** A plan is valid for as long as its timeline is open. */
+/** A plan is valid for as long as its key history is open. */
 export class Plan {
   /** The first and the last request that is undone. */
   readonly from: HistoryPosition;
@@ -75,7 +74,7 @@ export class Plan {
   /** The last revision of the source, or undefined if it is not known. */
   readonly newestRevision: number | undefined;
 
-  readonly #timeline: Timeline;
+  readonly #keyHistory: KeyHistory;
   readonly #steps: Steps;
   readonly #filter: KeyFilter;
   readonly #warnings: Warning[] = [];
@@ -83,7 +82,7 @@ export class Plan {
   readonly #objectStages: readonly (readonly ChangeOutline[])[];
 
   constructor(
-    timeline: Timeline,
+    keyHistory: KeyHistory,
     requests: LocatedRequests,
     filter: KeyFilter,
     gap: Gap | undefined,
@@ -93,8 +92,8 @@ export class Plan {
     this.rejection = requests.rejection;
     this.isIncomplete = requests.isIncomplete;
     this.gap = gap;
-    this.newestRevision = timeline.historyPositionOf(timeline.store.revision).revision;
-    this.#timeline = timeline;
+    this.newestRevision = keyHistory.historyPositionOf(keyHistory.store.revision).revision;
+    this.#keyHistory = keyHistory;
     this.#steps = requests.steps;
     this.#filter = filter;
 
@@ -109,7 +108,7 @@ export class Plan {
       if (warning !== undefined) this.#warnings.push({ kind: warning, key: pending.change.key });
     }
     if (filter.namespace !== undefined) {
-      for (const key of unreadableVolumes(timeline, filter.namespace, requests.steps)) {
+      for (const key of unreadableVolumes(keyHistory, filter.namespace, requests.steps)) {
         this.#warnings.push({ kind: "unreadable-volume", key });
       }
     }
@@ -124,7 +123,7 @@ export class Plan {
    * A deduced plan may wrongly take a key for new, so this is checked before the key is deleted.
    */
   isCreation({ createRevision, version }: KeyValue): boolean {
-    const { revision } = this.#timeline.historyPositionOf(this.#steps.first);
+    const { revision } = this.#keyHistory.historyPositionOf(this.#steps.first);
     // If the revision of the first request is not known, only a key that was written just once is
     // accepted.
     return revision === undefined ? version === 1 : createRevision >= revision;
@@ -132,13 +131,13 @@ export class Plan {
 
   /** Returns the state of a key at the end of the source. */
   newestStateOf(key: Uint8Array): KeyState {
-    const { store } = this.#timeline;
-    return this.#timeline.stateOf(keyValueAt(store, key, store.revision));
+    const { store } = this.#keyHistory;
+    return this.#keyHistory.stateOf(keyValueAt(store, key, store.revision));
   }
 
   /**
    * Returns the changes in stages. Kubernetes' controllers should have seen one stage before the
-   * next stage is written. Each call reads the changes from the timeline again.
+   * next stage is written. Each call reads the changes from the key history again.
    */
   stages(): Iterable<KeyChange>[] {
     const [firstStage = [], ...laterStages] = this.#objectStages;
@@ -161,7 +160,7 @@ export class Plan {
 
   /** Reads the values that belong to outlines. */
   *#read(outlines: readonly ChangeOutline[]): Generator<KeyChange> {
-    for (const { key, steps } of outlines) yield changeOf(this.#timeline, key, steps);
+    for (const { key, steps } of outlines) yield changeOf(this.#keyHistory, key, steps);
   }
 
   /** Returns the changes of the wanted keys that are not Kubernetes objects. */
@@ -169,7 +168,7 @@ export class Plan {
     if (this.#filter.namespace !== undefined) return [];
     const isPlainKey = (key: Uint8Array): boolean =>
       this.#isWanted(key) && !hasPrefix(key, DEFAULT_ROOT);
-    return changesIn(this.#timeline, this.#steps, isPlainKey);
+    return changesIn(this.#keyHistory, this.#steps, isPlainKey);
   }
 
   /** Calls `map` for the change of each wanted Kubernetes object, and returns the results. */
@@ -178,11 +177,11 @@ export class Plan {
     if (namespace === undefined) {
       const isObject = (key: Uint8Array): boolean =>
         this.#isWanted(key) && hasPrefix(key, DEFAULT_ROOT);
-      return mapChangesIn(this.#timeline, this.#steps, isObject, map);
+      return mapChangesIn(this.#keyHistory, this.#steps, isObject, map);
     }
 
     const results: Result[] = [];
-    for (const change of changesOfNamespace(this.#timeline, namespace, this.#steps)) {
+    for (const change of changesOfNamespace(this.#keyHistory, namespace, this.#steps)) {
       if (this.#isWanted(change.key)) results.push(map(change));
     }
     return results;

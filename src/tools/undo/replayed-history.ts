@@ -1,6 +1,5 @@
 /**
- * `walnut undo` looks up old values in a timeline, which is the history of the keys in a scratch
- * store (`key-history.ts`). This file makes an exact timeline by a replay.
+ * Makes an exact key history by a replay.
  *
  * The replay starts with a copy of a database, the base, which has the history of the keys since
  * its last compaction. The log's later entries are then applied to that copy with the server's own
@@ -27,7 +26,7 @@ import {
   type KeyState,
   type LocatedRequests,
   type Points,
-  type Timeline,
+  type KeyHistory,
 } from "./key-history.ts";
 
 /** What to replay. At least one of `walDir` and `base` must be given. */
@@ -38,7 +37,7 @@ export interface ReplayedOptions {
   readonly base: BaseFile | undefined;
   /**
    * The first and the last request to undo, each as an index or a revision. If they are undefined,
-   * the timeline keeps all available history.
+   * the key history has all available changes.
    */
   readonly points: Points | undefined;
   /** The newest entry that a database has applied. The entries up to there are committed. */
@@ -63,17 +62,17 @@ export function isOldEnough(
 }
 
 /**
- * Makes the timeline, and calls `visit` with it if it contains the points. The timeline is valid
- * until `visit` has ended.
+ * Makes the key history, and calls `visit` with it if it contains the points. The key history is
+ * valid until `visit` has ended.
  *
  * @returns undefined if `visit` was called, and otherwise a text that says where the history ends
  * @throws ReplayError if the log does not continue the base
  * @throws BoltError, MvccError if the base is damaged
  */
-export async function withReplayedTimeline(
+export async function withReplayedHistory(
   dependencies: ReplayDependencies,
   options: ReplayedOptions,
-  visit: (timeline: Timeline, located: LocatedRequests | undefined) => Promise<void>,
+  visit: (keyHistory: KeyHistory, located: LocatedRequests | undefined) => Promise<void>,
 ): Promise<string | undefined> {
   const { walDir, base, points, committedTo, scratch, onProgress } = options;
   const oldestRevision = Math.max(FIRST_CHANGE_REVISION, (base?.compactRevision ?? 0) + 1);
@@ -86,8 +85,8 @@ export async function withReplayedTimeline(
     if (located === undefined) return;
     isVisited = true;
     const memoryLimit = dependencies.memoryLimitBytes?.();
-    const timeline = new ReplayedTimeline(store, located.steps.first, finder.indexes, memoryLimit);
-    await visit(timeline, points === undefined ? undefined : located);
+    const keyHistory = new ReplayedHistory(store, located.steps.first, finder.indexes, memoryLimit);
+    await visit(keyHistory, points === undefined ? undefined : located);
   };
 
   if (walDir === undefined) {
@@ -130,8 +129,8 @@ async function withCopyOfBase(
   }
 }
 
-/** A timeline whose store has the cluster's own key-values and revisions. */
-class ReplayedTimeline implements Timeline {
+/** A key history whose store has the cluster's own key-values and revisions. */
+class ReplayedHistory implements KeyHistory {
   readonly store: Store;
   readonly memoryLimitBytes: number | undefined;
   readonly firstStep: number;

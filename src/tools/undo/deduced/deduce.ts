@@ -14,8 +14,7 @@
  * Therefore the log is read several times. The first pass knows no key, and counts the revisions
  * back from `db`. Each further pass begins with seeds, which are the versions from before the log
  * that `db` and a backup have (`databases.ts`). It uses the revisions of the pass before to decide
- * what was left open. The last pass becomes the timeline, which is the list of changes in which the
- * undo looks up old values (`../key-history.ts`).
+ * what was left open. The last pass becomes the key history (`../key-history.ts`).
  *
  * Where a result stays open, a pass takes the likely one, and marks the written value with a
  * `Doubt`, which says why the value may be wrong.
@@ -27,7 +26,7 @@
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import type { ReplayDependencies, ReplayProgress } from "../../../recovery/replay/replay.ts";
 import { matchDatabaseRows, writeSeeds } from "./databases.ts";
-import { DeducedTimeline, type PassResult } from "./deduced-history.ts";
+import { DeducedHistory, type PassResult } from "./deduced-history.ts";
 import { KnownKeys } from "./known-keys.ts";
 import { LogPass } from "./log-pass.ts";
 import { entryCountOf, positionIn, requestsOf } from "./log-stretch.ts";
@@ -42,8 +41,8 @@ export interface DeducedOptions {
   readonly walDir: string | undefined;
   readonly databases: readonly BaseFile[];
   /**
-   * If the log has gaps, the timeline covers the part with this entry, or else the next or the last
-   * part.
+   * If the log has gaps, the key history covers the part with this entry, or else the next or the
+   * last part.
    */
   readonly index: number | undefined;
   /** The paths of two scratch files. The caller removes the files. */
@@ -65,16 +64,16 @@ interface PriorKnowledge {
 }
 
 /**
- * Deduces the timeline and calls `visit` with it, unless the log has no entries. The timeline is
- * valid until `visit` has ended.
+ * Deduces the key history and calls `visit` with it, unless the log has no entries. The key history
+ * is valid until `visit` has ended.
  *
  * @throws WalError `WAL_NOT_FOUND`
  * @throws BoltError, MvccError if a database is damaged
  */
-export async function withDeducedTimeline(
+export async function withDeducedHistory(
   dependencies: ReplayDependencies,
   options: DeducedOptions,
-  visit: (timeline: DeducedTimeline) => Promise<void>,
+  visit: (keyHistory: DeducedHistory) => Promise<void>,
 ): Promise<void> {
   const { walDir, databases, index, scratch } = options;
   const sources = await selectSources(dependencies, walDir, databases, index);
@@ -95,13 +94,16 @@ export async function withDeducedTimeline(
   }
 }
 
-/** Repeats the seeded pass while it finds new revisions, and visits the timeline of the last pass. */
+/**
+ * Repeats the seeded pass while it finds new revisions, and visits the key history of the last
+ * pass.
+ */
 async function visitAfterSeededPasses(
   dependencies: ReplayDependencies,
   options: DeducedOptions,
   sources: DeductionSources,
   unseeded: PassResult,
-  visit: (timeline: DeducedTimeline) => Promise<void>,
+  visit: (keyHistory: DeducedHistory) => Promise<void>,
 ): Promise<void> {
   let { bounds } = unseeded;
   for (let passCount = 1; ; passCount++) {
@@ -121,7 +123,7 @@ async function visitAfterSeededPasses(
 
       const isLastPass = passCount === SEEDED_PASSES_MAX || !result.bounds.isBetterThan(bounds);
       if (isLastPass) {
-        await visit(new DeducedTimeline(sources, seeds, result, dependencies.memoryLimitBytes?.()));
+        await visit(new DeducedHistory(sources, seeds, result, dependencies.memoryLimitBytes?.()));
         return;
       }
       bounds = result.bounds;

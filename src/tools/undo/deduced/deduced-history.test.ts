@@ -68,13 +68,13 @@ for (const isPlain of [false, true]) {
       const start = f.revision;
       const done = await play(f, random, 30, isPlain, seen);
       await f.compact(random.oneIn(2) ? f.revision : random.between(start, f.revision));
-      await f.withDeduced(random.oneIn(2) ? BACKUP : undefined, (timeline) => {
+      await f.withDeduced(random.oneIn(2) ? BACKUP : undefined, (keyHistory) => {
         for (const { index, revision, before, after } of done) {
           const place = `seed ${seed}, entry ${index}`;
-          const { steps, from } = timeline.locate({ from: { index }, to: { index } }, "");
+          const { steps, from } = keyHistory.locate({ from: { index }, to: { index } }, "");
           assert.equal(from.revision ?? revision, revision, place);
           const found = new Map(
-            [...changesIn(timeline, steps, () => true)].map((change) => [
+            [...changesIn(keyHistory, steps, () => true)].map((change) => [
               textOf(change.key),
               change.before,
             ]),
@@ -115,9 +115,9 @@ test("the put of a transaction that failed for a read at a future revision is no
   await f.put("a", "new");
   const { index } = f;
   await f.compact();
-  await f.withDeduced(undefined, (timeline) => {
-    const { steps } = timeline.locate({ from: { index }, to: { index } }, "");
-    const { before } = [...changesIn(timeline, steps, () => true)][0]!;
+  await f.withDeduced(undefined, (keyHistory) => {
+    const { steps } = keyHistory.locate({ from: { index }, to: { index } }, "");
+    const { before } = [...changesIn(keyHistory, steps, () => true)][0]!;
     assert.ok(
       typeof before === "object" && (before.doubt !== undefined || textOf(before.value) === "old"),
     );

@@ -1,11 +1,10 @@
 /**
  * When `walnut undo` cannot replay a log, it infers what the requests did in several passes through
- * that log (`deduce.ts`). This file presents the last pass as a timeline, which is the list of
- * changes in which the undo looks up old values (`../key-history.ts`).
+ * that log (`deduce.ts`). This file presents the last pass as a key history (`../key-history.ts`).
  *
- * The timeline's store has a record of what is known after each change (`known-keys.ts`), instead
- * of the cluster's value. Each record has a revision of that store to itself, which is called a
- * step. The steps come in this order:
+ * The key history's store has a record of what is known after each change (`known-keys.ts`),
+ * instead of the cluster's value. Each record has a revision of that store to itself, which is
+ * called a step. The steps come in this order:
  *
  * 1. the rows of the backup, and then the rows of the database from before the log (the seeds);
  * 2. the deletions between the backup and the log, whose revisions are not known;
@@ -28,7 +27,7 @@ import {
   type LocatedRequests,
   type Points,
   type Steps,
-  type Timeline,
+  type KeyHistory,
 } from "../key-history.ts";
 import type { Seeds } from "./databases.ts";
 import { overlapsPrefix } from "./key-ranges.ts";
@@ -47,7 +46,7 @@ export interface PassResult {
   readonly bounds: RevisionBounds;
 }
 
-export class DeducedTimeline implements Timeline {
+export class DeducedHistory implements KeyHistory {
   readonly store: Store;
   readonly memoryLimitBytes: number | undefined;
   readonly firstStep: number = FIRST_CHANGE_REVISION;
@@ -134,7 +133,7 @@ export class DeducedTimeline implements Timeline {
    * index or a revision, and may be a revision from before the log.
    *
    * @param prefix the prefix of the keys that matter, with one character for each byte
-   * @throws ReplayError `REPLAY_NOT_REACHED` if a point is outside the timeline, or if it is not
+   * @throws ReplayError `REPLAY_NOT_REACHED` if a point is outside the key history, or if it is not
    *   certain which entry has made a revision
    */
   locate({ from, to }: Points, prefix: string): LocatedRequests {

@@ -1,13 +1,12 @@
 /**
- * Finds the steps in which a Kubernetes namespace was deleted, for `walnut undo --namespace`. A
- * step is one revision in the timeline, the rebuilt history of the keys (`../key-history.ts`).
+ * Finds the steps in which a Kubernetes namespace was deleted, for `walnut undo --namespace`.
  *
  * Such a deletion consists of many requests. The API server first marks the namespace as
  * terminating. A controller then deletes the objects in it, updates its status, and finally removes
  * its key. So the deletion reaches from the mark to the removal.
  */
 import { bytesFromLatin1 } from "../../../base/binary/text.ts";
-import { keyValueAt, rowsIn, type KeyState, type Steps, type Timeline } from "../key-history.ts";
+import { keyValueAt, rowsIn, type KeyState, type Steps, type KeyHistory } from "../key-history.ts";
 import { isNamespaceKey, isTerminating, objectKeyOf, type ObjectKey } from "./objects.ts";
 
 export interface NamespaceDeletion {
@@ -26,14 +25,14 @@ interface NamespaceVersion {
  * Finds the last deletion of a namespace, which may still be in progress.
  *
  * @param prefix selects the API server, if several Kubernetes clusters share one etcd
- * @returns undefined unless the timeline has a deletion together with its beginning
+ * @returns undefined unless the key history has a deletion together with its beginning
  */
 export function findNamespaceDeletion(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   name: string,
   prefix: string,
 ): NamespaceDeletion | undefined {
-  const { store, firstStep } = timeline;
+  const { store, firstStep } = keyHistory;
 
   // 1. Collect the versions of the namespace, and the deletions of its default service account, for
   //    each root. A root is the key prefix of an API server.
@@ -48,9 +47,9 @@ export function findNamespaceDeletion(
     if (!fitsPrefix) continue;
 
     if (isNamespaceKey(object, name)) {
-      versionsByRoot.getOrInsert(root, []).push({ step, state: timeline.stateOf(keyValue) });
+      versionsByRoot.getOrInsert(root, []).push({ step, state: keyHistory.stateOf(keyValue) });
     }
-    if (isDefaultAccountKey(object, name) && timeline.stateOf(keyValue) === "missing") {
+    if (isDefaultAccountKey(object, name) && keyHistory.stateOf(keyValue) === "missing") {
       accountDeletionsByRoot.getOrInsert(root, []).push(step);
     }
   }
@@ -61,8 +60,8 @@ export function findNamespaceDeletion(
     const accountDeletions = accountDeletionsByRoot.get(root) ?? [];
     const steps = maybeLastDeletion(versions, accountDeletions, store.revision);
     if (steps === undefined) continue;
-    if (!hasBeginning(timeline, bytesFromLatin1(`${root}namespaces/${name}`), steps)) continue;
-    deletions.push({ root, steps: withGap(timeline, steps, accountDeletions) });
+    if (!hasBeginning(keyHistory, bytesFromLatin1(`${root}namespaces/${name}`), steps)) continue;
+    deletions.push({ root, steps: withGap(keyHistory, steps, accountDeletions) });
   }
   return deletions.toSorted((a, b) => a.steps.first - b.steps.first).at(-1);
 }
@@ -104,23 +103,23 @@ function maybeLastDeletion(
 }
 
 /** Whether the steps include the mark: before them, the namespace was neither gone nor marked. */
-function hasBeginning(timeline: Timeline, namespaceKey: Uint8Array, { first }: Steps): boolean {
-  const oldKeyValue = keyValueAt(timeline.store, namespaceKey, first - 1);
-  const before = timeline.stateBefore(namespaceKey, first, oldKeyValue);
+function hasBeginning(keyHistory: KeyHistory, namespaceKey: Uint8Array, { first }: Steps): boolean {
+  const oldKeyValue = keyValueAt(keyHistory.store, namespaceKey, first - 1);
+  const before = keyHistory.stateBefore(namespaceKey, first, oldKeyValue);
   return before !== "missing" && isTerminating(before) !== true;
 }
 
 /**
- * If the log's beginning is purged, a timeline may be made from an older backup, the member's
+ * If the log's beginning is purged, a key history may be made from an older backup, the member's
  * database and the rest of the log. The changes between the backup and the log are called the gap,
  * and their order is known only in part.
  *
  * This widens a deletion that has begun in the gap to the whole gap. Such a deletion is known only
  * from the keys that the backup has and the database lacks, such as the default service account.
  */
-function withGap(timeline: Timeline, steps: Steps, accountDeletions: readonly number[]): Steps {
+function withGap(keyHistory: KeyHistory, steps: Steps, accountDeletions: readonly number[]): Steps {
   const accountStep = accountDeletions.at(-1) ?? steps.first;
-  const gap = timeline.gapAround?.(steps.first) ?? timeline.gapAround?.(accountStep);
+  const gap = keyHistory.gapAround?.(steps.first) ?? keyHistory.gapAround?.(accountStep);
   if (gap === undefined) return steps;
   return { first: gap.first, last: Math.max(gap.last, steps.last) };
 }

@@ -1,16 +1,15 @@
 /**
  * Selects the changes that belong to a Kubernetes namespace, for `walnut undo --namespace`. They
- * are read from the timeline, the rebuilt history of the keys, whose revisions are called steps
- * (`../key-history.ts`).
+ * are read from the key history.
  *
  * The deletion of a namespace reaches beyond the objects in it. Controllers release or delete the
  * PersistentVolumes that were bound to its claims, and delete the cluster-wide objects that it
  * owned. They may do so after the namespace is gone, so these objects are followed to the end of
- * the timeline.
+ * the key history.
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { changeOf, changesIn } from "../key-changes.ts";
-import { rowsIn, type KeyChange, type Steps, type Timeline } from "../key-history.ts";
+import { rowsIn, type KeyChange, type Steps, type KeyHistory } from "../key-history.ts";
 import { factsOf, isNamespaceKey, objectKeyOf, type ObjectKey } from "./objects.ts";
 
 export interface Namespace {
@@ -39,7 +38,7 @@ interface DependentObject {
  * owned.
  */
 export function* changesOfNamespace(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   namespace: Namespace,
   steps: Steps,
 ): Generator<KeyChange> {
@@ -50,17 +49,17 @@ export function* changesOfNamespace(
   };
 
   let namespaceUid: string | undefined;
-  for (const change of changesIn(timeline, steps, isInside)) {
+  for (const change of changesIn(keyHistory, steps, isInside)) {
     const isNamespaceItself = objectKeyOf(change.key)!.namespace === undefined;
     if (isNamespaceItself) namespaceUid = factsOf(change.before)?.uid;
     yield change;
   }
 
-  const stepsToEnd = { ...steps, last: timeline.store.revision };
-  const dependents = findDependents(timeline, namespace, namespaceUid, stepsToEnd);
-  if (dependents.size > 0) followControllers(timeline, stepsToEnd, dependents);
+  const stepsToEnd = { ...steps, last: keyHistory.store.revision };
+  const dependents = findDependents(keyHistory, namespace, namespaceUid, stepsToEnd);
+  if (dependents.size > 0) followControllers(keyHistory, stepsToEnd, dependents);
   for (const [key, { first, last }] of dependents) {
-    yield changeOf(timeline, bytesFromLatin1(key), { first, last });
+    yield changeOf(keyHistory, bytesFromLatin1(key), { first, last });
   }
 }
 
@@ -69,12 +68,12 @@ export function* changesOfNamespace(
  * namespace, but whose old value cannot be read.
  */
 export function unreadableVolumes(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   { name }: Namespace,
   steps: Steps,
 ): Uint8Array[] {
   const keys: Uint8Array[] = [];
-  for (const { key, before, after } of changesIn(timeline, steps, isVolumeKey)) {
+  for (const { key, before, after } of changesIn(keyHistory, steps, isVolumeKey)) {
     if (before === "missing" || factsOf(before) !== undefined) continue;
     const laterFacts = factsOf(after);
     const mayHaveBeenBound = laterFacts === undefined || laterFacts.claim?.namespace === name;
@@ -85,7 +84,7 @@ export function unreadableVolumes(
 
 /** Finds, by their keys, the changed cluster-wide objects that the namespace owned or had claimed. */
 function findDependents(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   { name, root }: Namespace,
   namespaceUid: string | undefined,
   steps: Steps,
@@ -96,7 +95,7 @@ function findDependents(
   };
 
   const dependents = new Map<string, DependentObject>();
-  for (const change of changesIn(timeline, steps, isClusterWide)) {
+  for (const change of changesIn(keyHistory, steps, isClusterWide)) {
     const facts = factsOf(change.before);
     if (facts === undefined) continue;
     const isOwned = namespaceUid !== undefined && facts.owners.includes(namespaceUid);
@@ -115,15 +114,15 @@ function findDependents(
  * spec, and the deletion. A new spec, or a new object with the same name, is somebody else's work.
  */
 function followControllers(
-  timeline: Timeline,
+  keyHistory: KeyHistory,
   steps: Steps,
   dependents: ReadonlyMap<string, DependentObject>,
 ): void {
-  for (const { step, key, keyValue } of rowsIn(timeline.store, steps)) {
+  for (const { step, key, keyValue } of rowsIn(keyHistory.store, steps)) {
     const dependent = dependents.get(latin1FromBytes(key));
     if (dependent === undefined || dependent.isFinished) continue;
 
-    const state = timeline.stateOf(keyValue);
+    const state = keyHistory.stateOf(keyValue);
     const hasSameSpec = factsOf(state)?.spec() === dependent.spec;
     if (hasSameSpec || state === "missing") dependent.last = step;
     dependent.isFinished = !hasSameSpec;

@@ -25,8 +25,8 @@ import {
 } from "../../../server/member/test-support/fixture.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import { findDatabases } from "../../../recovery/replay/base-files.ts";
-import { withDeducedTimeline } from "../deduced/deduce.ts";
-import type { DeducedTimeline } from "../deduced/deduced-history.ts";
+import { withDeducedHistory } from "../deduced/deduce.ts";
+import type { DeducedHistory } from "../deduced/deduced-history.ts";
 import { type PlanOptions, visitPlan } from "../find-plan.ts";
 import type { Plan } from "../plan.ts";
 import { PutBack, type PutBackOptions, type PutBackServer } from "../put-back.ts";
@@ -200,7 +200,10 @@ export class UndoFixture {
     });
   }
 
-  withDeduced(backup: string | undefined, use: (timeline: DeducedTimeline) => void): Promise<void> {
+  withDeduced(
+    backup: string | undefined,
+    use: (keyHistory: DeducedHistory) => void,
+  ): Promise<void> {
     const { platform } = this.#running;
     return this.#withCopy(async () => {
       const sources = backup === undefined ? [COPY] : [COPY, { ...COPY, base: backup }];
@@ -216,7 +219,7 @@ export class UndoFixture {
         scratch,
         onProgress: () => undefined,
       };
-      await withDeducedTimeline(platform, options, (timeline) => Promise.resolve(use(timeline)));
+      await withDeducedHistory(platform, options, (keyHistory) => Promise.resolve(use(keyHistory)));
     });
   }
 

@@ -227,7 +227,7 @@ export class Fleet {
   }
 
   /** The steps of a member's return since a time, each with its second, to see where the time went. */
-  timeline(since: number): string {
+  actionTimes(since: number): string {
     const steps = this.machines
       .flatMap(({ log }) => log.filter((line) => STEP.test(line)))
       .map((line) => JSON.parse(line) as { ts: string; msg: string; action?: string })

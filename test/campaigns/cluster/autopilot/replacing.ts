@@ -34,7 +34,7 @@ async function wipeInTurns(
     const began = Date.now();
     times.push(await wipeAndRejoin(fleet, machine, machines));
     options.print(
-      `round ${round}: ${leader.name} (${leader.binary.name}) led; ${machine.name} votes again after ${times.at(-1)!.toFixed(1)} s (${fleet.timeline(began)})`,
+      `round ${round}: ${leader.name} (${leader.binary.name}) led; ${machine.name} votes again after ${times.at(-1)!.toFixed(1)} s (${fleet.actionTimes(began)})`,
     );
   }
   times.sort((a, b) => a - b);

@@ -1,7 +1,4 @@
-/**
- * Autopilot can restart its member within one process, and each start is a _run_ (`run.ts`). This
- * file describes how a run ends, and what autopilot does before the next run.
- */
+/** Describes how a run ends, and what autopilot does before the next run. */
 import type { Suspicion } from "./repair/suspicion.ts";
 import type { AsideCause } from "./set-aside.ts";
 

@@ -1,7 +1,6 @@
 /**
  * The contract between autopilot and its parts `members`, `space` and `repair`, which can be turned
- * on separately. A _run_ is one start of the member (`run.ts`). A _round_ is one periodic survey of
- * the other members, after which each part decides and acts (`rounds.ts`).
+ * on separately.
  */
 import type { Platform } from "../base/platform/platform.ts";
 import type { BackupService } from "../backup/service/contract.ts";

@@ -1,5 +1,5 @@
 /**
- * Autopilot's loop on a running member. In each _round_, the member asks all other members for
+ * Autopilot's loop on a running member. In each round, the member asks all other members for
  * reports of their state (`report.ts`), and lets each part of autopilot (`members`, `space`,
  * `repair`) decide and act on them. Rounds follow each other quickly while a part has work, slowly
  * otherwise, and most rounds are skipped in an idle cluster.

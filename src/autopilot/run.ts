@@ -1,6 +1,5 @@
 /**
- * Autopilot can restart a member within one process. A _run_ is one such start, from the opening of
- * its ports until they are closed.
+ * One run of a member, from the opening of its ports until they are closed.
  *
  * Autopilot may wait for hours: for other members, for the backup, or for a person. Such waits go
  * through the methods of `Run`, which reject as soon as the run ends. So a stop or a restart

@@ -1,6 +1,6 @@
 /**
- * Autopilot's _list_: the members that the cluster should have. It comes from `--initial-cluster`,
- * or from a file with the same `name=URL` items that may change at any time.
+ * The list of the members that the cluster should have. It comes from `--initial-cluster`, or from
+ * a file with the same `name=URL` items that may change at any time.
  *
  * The list is the desired state, and autopilot changes the actual membership to match it. Each
  * member has its own copy of the list, and a copy may be wrong, so members compare their lists

@@ -1,7 +1,5 @@
 /**
- * Autopilot's check of the backup, for a member that has files but no leader yet. The backup's
- * _owner_ is the one cluster that may write to it. A _run_ is one start of the member
- * (`../run.ts`).
+ * Autopilot's check of the backup, for a member that has files but no leader yet.
  *
  * A member on an old copy of its disk cannot tell from its files that it lacks writes, but the
  * backup can show it. `compareWithLog` makes that comparison. The other methods serve a member that

@@ -1,7 +1,6 @@
 /**
- * After a forced start (as with `--force-new-cluster`), members can have the same cluster ID but
- * different writes: two _histories_. Autopilot uses this file to recognize members of another
- * history from their reports. `own-history.ts` has the background.
+ * Recognizes the members of another history from their reports. `own-history.ts` has the
+ * background.
  */
 import { historyNamesDiffer, type LogPoint } from "../../storage/membership/forks.ts";
 import { type History, maybeForkFrom } from "../../backup/service/histories.ts";

@@ -1,13 +1,12 @@
 /**
- * Describes the _history_ on this member's disk: the sequence of writes that its log belongs to.
- * Autopilot compares histories to find out whether a member may safely start or serve. This is the
- * main file of `history/`.
+ * Describes the history on this member's disk. Autopilot compares histories to find out whether a
+ * member may safely start or serve. This is the main file of `history/`.
  *
- * The danger: raft assumes that a cluster ID, a term and an index identify an entry. A _forced
- * start_, as with `--force-new-cluster`, breaks that assumption, because it forks the history: the
- * forced member and the members that it has removed can go on with the same ID, terms and indexes,
- * but with different writes. Raft would mix their logs. An old copy of a disk is as dangerous: it
- * looks like an ordinary restart, but lacks acknowledged writes.
+ * The danger: raft assumes that a cluster ID, a term and an index identify an entry. A forced start
+ * breaks that assumption, because it forks the history: the forced member and the members that it
+ * has removed can go on with the same ID, terms and indexes, but with different writes. Raft would
+ * mix their logs. An old copy of a disk is as dangerous: it looks like an ordinary restart, but
+ * lacks acknowledged writes.
  *
  * The mechanism: each member reports a `MemberHistory`. Besides the IDs and the end of the log, it
  * has the forced starts that the history has gone through, and a random name that a member draws

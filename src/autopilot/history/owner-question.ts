@@ -1,8 +1,7 @@
 /**
- * Only one cluster, the _owner_, may write to a backup. A member with autopilot that does not serve
- * yet may need to know whether the owner still runs, but be unable to reach it. So it leaves a
- * question in the backup storage, which a running owner answers. Each instance is a new question.
- * `backup/service/ownership.ts` has the rules.
+ * A member with autopilot that does not serve yet may need to know whether the backup's owner still
+ * runs, but be unable to reach it. So it leaves a question in the backup storage, which a running
+ * owner answers. Each instance is a new question. `backup/service/ownership.ts` has the rules.
  */
 import type { Addressee, BackupService } from "../../backup/service/contract.ts";
 import { AT_START, type Ownership, step } from "../../backup/service/ownership.ts";

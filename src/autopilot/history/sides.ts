@@ -1,7 +1,6 @@
 /**
  * When two copies of the data have diverged, autopilot asks a person which to keep. This file
- * describes each copy, called a _side_, for that person. A side is the data of this member, of
- * another member, or of the backup.
+ * describes each side for that person.
  */
 import { timeText, type Side } from "../../server/reports/wait-brief.ts";
 import type { BackupComparison } from "../../backup/service/contract.ts";

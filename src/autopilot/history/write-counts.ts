@@ -1,8 +1,8 @@
 /**
  * When two copies of a cluster's log have diverged, autopilot asks a person which to keep, and says
  * what each choice loses. This file counts that loss: the client writes in a member's log after the
- * _fork_, where the copies diverged. Indexes would be no measure, because they grow without
- * clients, and revisions miss the changes of users and leases.
+ * fork. Indexes would be no measure, because they grow without clients, and revisions miss the
+ * changes of users and leases.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Platform } from "../../base/platform/platform.ts";
@@ -34,9 +34,8 @@ const ENTRIES_BETWEEN_YIELDS = 500;
 const CACHED_COUNTS_MAX = 8;
 
 /**
- * Counts in the whole history of a booted member. A _revision bump_ is a jump of the revision after
- * writes were lost. The member's raft log begins at its last bump, so the writes before that bump
- * are counted in the WAL's files.
+ * Counts in the whole history of a booted member. The member's raft log begins at its last revision
+ * bump, so the writes before that bump are counted in the WAL's files.
  *
  * @param lastIndex see `countInLog`
  */

@@ -2,9 +2,6 @@
  * A member with autopilot that starts without data is _arriving_. This file does the I/O for
  * `decideArrival`: it asks the members on the configured list, and carries out each decision, until
  * the member knows its ID and its cluster.
- *
- * A _run_ is one start of the member within the process (`../run.ts`). A _round_ asks each listed
- * member once.
  */
 import { isOlderVersion } from "../../base/versions/compare.ts";
 import { NEWEST_VERSION, serverVersionOf } from "../../base/versions/server.ts";

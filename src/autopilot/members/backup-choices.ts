@@ -11,9 +11,7 @@
  * of the disks) may have written to the backup from the same addresses, and then the member is
  * right. So the member shows the facts, and never claims that a choice loses nothing.
  *
- * Two more terms occur here. Only one cluster may write to a backup, and a _hand-over_ (`walnut
- * archive hand-over`) names the cluster that may write next. A _revision bump_ makes the revision
- * jump after writes were lost, so that no revision that clients have seen is used again.
+ * A _hand-over_ (`walnut archive hand-over`) names the cluster that may write the backup next.
  */
 import { majorityOf } from "../../base/majority.ts";
 import { shellWord } from "../../base/display/shell-word.ts";

@@ -1,7 +1,7 @@
 /**
  * Autopilot makes a running cluster match the configured list of members, but some differences are
- * not safe to correct. It then _waits_: it changes nothing, and tells a person what is wrong and
- * what to do. This file has those messages.
+ * not safe to correct. It then waits, and tells a person what is wrong and what to do. This file
+ * has those messages.
  */
 import { waitForPerson, type Wait } from "../journal.ts";
 import { isConclusive, namesOf, sharesUrl, type SurveyResponse } from "../survey.ts";

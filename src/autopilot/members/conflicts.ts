@@ -1,8 +1,7 @@
 /**
  * During a partition, a person may force one member to go on alone (as with `--force-new-cluster`)
- * while the others keep running. The cluster then has two _histories_, with the same cluster ID but
- * different writes. The members of one history are a _side_, and the _fork_ is the last entry
- * before they diverged. This file is how autopilot settles that conflict.
+ * while the others keep running. The cluster then has two histories. This file is how autopilot
+ * settles that conflict.
  *
  * Both sides may have acknowledged writes, and the histories cannot be merged, so a person must
  * give one up. One command on any member of either side is enough: that member reports the

@@ -1,10 +1,9 @@
 /**
- * A member with autopilot _arrives_ when it starts without data. This file decides what it does:
- * join a cluster, restore the backup, bootstrap a new cluster, or wait.
+ * Decides what a member does that starts without data: join a cluster, restore the backup,
+ * bootstrap a new cluster, or wait.
  *
- * The _list_ names the members that the cluster should have (`../wanted-list.ts`). An empty member
- * has no ID yet, so its process draws a random _number_, which becomes its member ID if a leader
- * adds it.
+ * An empty member has no ID yet, so its process draws a random _number_, which becomes its member
+ * ID if a leader adds it.
  *
  * A wrong bootstrap is worse than an outage, because clients then take an empty cluster for theirs.
  * And an empty member may have voted before, so it must not take an ID that has been used. The

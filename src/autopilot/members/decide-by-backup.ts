@@ -14,11 +14,9 @@
  * | replaced by the backup's cluster   | wait: `replaced`                                    |
  *
  * A clone (a cluster started from copies of the disks) may have written the backup. So the member
- * takes entries from it only on a person's _order_, which is the command `walnut autopilot
- * continue`.
+ * takes entries from it only on a person's order, `walnut autopilot continue`.
  *
- * In a _forced start_, the member removes all other members and becomes the only voter. It is
- * requested by an order, or by the flag `--force-new-cluster`.
+ * A forced start is requested by an order, or by the flag `--force-new-cluster`.
  */
 import { majorityOf } from "../../base/majority.ts";
 import { memberIdText, parseMemberId } from "../../storage/membership/member.ts";

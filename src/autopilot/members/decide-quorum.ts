@@ -2,9 +2,8 @@
  * A member with autopilot has had no leader for a while. This file decides what it tells a person,
  * and whether it offers to go on alone if that person runs `walnut autopilot continue`.
  *
- * Going on alone is a _forced start_, like etcd's `--force-new-cluster`: the member removes all
- * other members, and becomes the only voter. It never does that by itself, because a lost quorum
- * looks like a partition. It does not even offer it in these cases:
+ * Going on alone is a forced start. A member never does that by itself, because a lost quorum looks
+ * like a partition. It does not even offer it in these cases:
  *
  * | Situation                                                      | Wait                            |
  * | -------------------------------------------------------------- | ------------------------------- |

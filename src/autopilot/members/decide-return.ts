@@ -1,10 +1,6 @@
 /**
- * A member with autopilot _returns_ when it starts with data. This file decides whether it may take
- * part in raft, or must first wait for other members or for a person.
- *
- * A _listed_ member is one on the configured list of members (`../wanted-list.ts`). A _forced
- * start_ makes a member the only voter, as `--force-new-cluster` does. It can split a cluster into
- * two _histories_, which have the same cluster ID but different writes.
+ * Decides whether a member that starts with data may take part in raft, or must first wait for
+ * other members or for a person.
  *
  * The member's directory may be an old copy, which has forgotten entries that it acknowledged, or
  * its history may have been replaced since. From the inside, such a directory looks like one that

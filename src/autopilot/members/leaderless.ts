@@ -1,8 +1,8 @@
 /**
  * What autopilot does periodically while its member runs without a leader. At first it assumes an
  * ordinary election, and only later asks for a person. This file does the I/O for
- * `decideLeaderless`, and carries out the `walnut autopilot` command with which the person answers
- * (an _order_).
+ * `decideLeaderless`, and carries out the `walnut autopilot` command with which the person
+ * answers.
  */
 import { MemberError } from "../../server/member/errors.ts";
 import type { Member } from "../../server/member/member.ts";

@@ -3,9 +3,9 @@
  * (`../wanted-list.ts`).
  *
  * **The danger.** Raft is safe only while each member ID remembers its votes and the entries that
- * it has acknowledged, and while all logs belong to one _history_, or sequence of writes. A wiped
- * disk, an old copy of a disk, a second bootstrap and `--force-new-cluster` each break that, and
- * etcd relies on its operator to notice.
+ * it has acknowledged, and while all logs belong to one history. A wiped disk, an old copy of a
+ * disk, a second bootstrap and `--force-new-cluster` each break that, and etcd relies on its
+ * operator to notice.
  *
  * **The mechanism.** In each situation of a member, one function decides from plain facts, and one
  * file gathers those facts and carries the decision out:

@@ -1,10 +1,7 @@
 /**
- * The input and the output of `decideReturn`. With autopilot, a member that starts with data (it
- * _returns_) first asks the other members and the backup whether that data is outdated. Only then
- * does it start raft.
- *
- * A _forced start_ is a start as with `--force-new-cluster`. The _listed_ members are those that
- * the cluster should have (`../wanted-list.ts`).
+ * The input and the output of `decideReturn`. With autopilot, a member that starts with data first
+ * asks the other members and the backup whether that data is outdated. Only then does it start
+ * raft.
  */
 import { type BackupFacts } from "../history/backup-check.ts";
 import { type Wait } from "../journal.ts";

@@ -6,11 +6,8 @@
  * out each decision and each `walnut autopilot` command of a person. It repeats that until the
  * member may start, or this start is canceled.
  *
- * A _run_ is one start of the member within the process (`../run.ts`). An _order_ is a person's
- * command. The _notes_ are what autopilot remembers on disk (`../../server/notes/notes.ts`). The
- * backup's _owner_ is the cluster that writes it. To learn whether the owner still runs, a member
- * leaves a question in the backup storage, and waits for the answer
- * (`backup/continuous/owner-check.ts`).
+ * To learn whether the backup's owner still runs, a member leaves a question in the backup storage,
+ * and waits for the answer (`backup/continuous/owner-check.ts`).
  */
 import { BackupError } from "../../backup/service/errors.ts";
 import { AT_START, step } from "../../backup/service/ownership.ts";

@@ -1,7 +1,7 @@
 /**
- * When autopilot cannot safely start, add or remove a member, it returns a _wait_: a decision not
- * to act, with the reason (`../journal.ts`). This file has the waits that several decisions in this
- * directory share, and their common checks of other members' responses.
+ * When autopilot cannot safely start, add or remove a member, it returns a wait. This file has the
+ * waits that several decisions in this directory share, and their common checks of other members'
+ * responses.
  */
 import { groupsOf } from "../../base/majority.ts";
 import { ownSide, peerSide } from "../history/sides.ts";

@@ -1,6 +1,5 @@
 /**
  * Builds the choices that autopilot offers to a person when every way to continue may lose writes.
- * The person picks one with an _order_: `walnut autopilot continue` or `set-aside` (`orders.ts`).
  *
  * What a choice promises is kept as data (`Promised`), and the sentences for the person are made
  * from that data. So the simulation can check that each promise is kept.

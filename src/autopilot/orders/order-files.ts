@@ -1,8 +1,8 @@
 /**
  * When autopilot needs a person's decision, the waiting member offers choices, and the person picks
- * one with an _order_: `walnut autopilot continue` or `set-aside` (`orders.ts`). The member and
- * that command communicate through two files. These are in the data directory, so whoever may
- * change the member's files may give an order, and nobody else.
+ * one with `walnut autopilot continue` or `set-aside` (`orders.ts`). The member and that command
+ * communicate through two files. These are in the data directory, so whoever may change the
+ * member's files may give an order, and nobody else.
  *
  *     DIR/autopilot-offer.json           what the member waits for, and the choices
  *     DIR/autopilot-order.KIND.STATE.AT  the order

@@ -12,7 +12,7 @@
  * 1. The waiting member writes an _offer_: its situation, and the choices with what each loses
  *    (`choices.ts`).
  * 2. `walnut autopilot continue` or `set-aside` shows the offer, asks for confirmation, and leaves
- *    an _order_ (`plan-order.ts`).
+ *    an order (`plan-order.ts`).
  * 3. At its next periodic check, the member deletes the order, and then carries it out.
  *
  * **What never happens.** No order is carried out twice. No order outlives the offer that it

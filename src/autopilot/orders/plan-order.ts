@@ -1,8 +1,7 @@
 /**
  * Implements `walnut autopilot continue` and `set-aside`, with which a person makes a decision that
- * autopilot must not make. Such a decision is an _order_, and usually picks one of the choices that
- * a waiting member offers (`orders.ts`). A _forced start_ is a start as with
- * `--force-new-cluster`.
+ * autopilot must not make. Such an order usually picks one of the choices that a waiting member
+ * offers (`orders.ts`).
  *
  * A command first gets a plan, which says what the order would do and lose, and carries it out only
  * after the person has confirmed it.

@@ -2,10 +2,7 @@
  * Decides how autopilot repairs a stopped member whose files may be damaged. It uses the verdict of
  * `walnut doctor` and the responses of the other members.
  *
- * The other members _support_ a repair if a majority of the voters has a leader, undamaged files
- * and equal keys (`decide-support.ts`). To _rejoin_ is to give up all files, and join under a new
- * member ID. "etcd's check" is the comparison of hashes at a start. The first row that applies
- * decides:
+ * "etcd's check" is the comparison of hashes at a start. The first row that applies decides:
  *
  * ```text
  * situation                                             decision

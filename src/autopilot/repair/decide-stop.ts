@@ -3,9 +3,7 @@
  * member still serves clients, and what it has in memory or in open files may be all that is left.
  * So it stops only if it can come back.
  *
- * The other members _support_ a repair if a majority of the voters has a leader, undamaged files
- * and equal keys (`decide-support.ts`). To _rejoin_ is to give up all files, and join under a new
- * member ID. The first row that applies decides:
+ * The first row that applies decides:
  *
  * ```text
  * situation                                             decision

@@ -1,7 +1,6 @@
 /**
- * Before autopilot replaces the files of a damaged member, a majority of the other members must
- * _support_ that: they must have a leader, undamaged files and equal keys. This class asks them,
- * and collects the facts for `decideSupport`.
+ * Before autopilot replaces the files of a damaged member, the other members must support that.
+ * This class asks them, and collects the facts for `decideSupport`.
  *
  * One object is used for as long as the damage lasts. It repeats the same request, so that the
  * others check their files only once.

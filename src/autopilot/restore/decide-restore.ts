@@ -2,10 +2,10 @@
  * Decides whether autopilot restores the backup, once all listed members (`../wanted-list.ts`) have
  * responded that they have no data.
  *
- * Only one cluster, the _owner_, may write to a backup. A restore makes the restored cluster the
- * owner, so the old owner must be known to be gone. It still runs if it responds to a question that
- * is left in the backup storage, or if the _end_ of the backup, its newest upload, keeps changing.
- * Equal peer URLs do not prove that, since `localhost` is the same everywhere.
+ * A restore makes the restored cluster the backup's owner, so the old owner must be known to be
+ * gone. It still runs if it responds to a question that is left in the backup storage, or if the
+ * end of the backup keeps changing. Equal peer URLs do not prove that, since `localhost` is the
+ * same everywhere.
  *
  * The first row that applies decides:
  *

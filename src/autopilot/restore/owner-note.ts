@@ -1,7 +1,7 @@
 /**
- * Autopilot restores the backup when all members are empty, unless the cluster that writes that
- * backup (its _owner_) still runs. A member that has seen the owner running records that in a file,
- * the owner note, and restores nothing while the file exists.
+ * Autopilot restores the backup when all members are empty, unless the backup's owner still runs. A
+ * member that has seen the owner running records that in a file, the owner note, and restores
+ * nothing while the file exists.
  *
  * Without the file, the member would take the backup over as soon as the owner is down for a while.
  * A person deletes the file to allow the restore.

@@ -2,10 +2,9 @@
  * Autopilot's restore of the backup, when all listed members (`../wanted-list.ts`) have lost their
  * data. This is the main file of `restore/`.
  *
- * The danger: only one cluster, the _owner_, may write to a backup, and a restore takes that right
- * away from the cluster that has it. Empty members may be a test cluster with a copy of
- * production's settings, or a member with newer data may be about to return. But if they bootstrap
- * an empty cluster instead, clients mistake it for the cluster that had their data.
+ * The danger: a restore takes the backup away from its owner. Empty members may be a test cluster
+ * with a copy of production's settings, or a member with newer data may be about to return. But if
+ * they bootstrap an empty cluster instead, clients mistake it for the cluster that had their data.
  *
  * So while there is a backup, the members bootstrap nothing, and only the first listed member
  * restores it. The others then join that member. It goes through these states:

@@ -1,7 +1,6 @@
 /**
  * Translates between the entries of an archive and the times at which they arrived, so that a
- * command can take a time in place of an index. An _archive_ is a local directory with snapshots
- * and WAL segments (`layout.ts`).
+ * command can take a time in place of an index.
  *
  * etcd's entries have no timestamp, so the writer of an archive or a backup notes the time whenever
  * it finds new entries. For each segment, an archive has a text file with a line for each range of

@@ -2,8 +2,7 @@
  * Decides which states an archive can recover, and from which snapshot. A state can be recovered if
  * the archive has a snapshot before it, and all entries between the two. This file does no I/O.
  *
- * An _archive_ is a local directory with snapshots and WAL segments (`layout.ts`). A _part_ of its
- * log is a run of entries without a gap.
+ * A _part_ of an archive's log is a run of entries without a gap.
  */
 import type { SnapshotName } from "./layout.ts";
 import type { LogPart } from "./read-log.ts";

@@ -1,7 +1,4 @@
-/**
- * Errors of an archive, with stable codes. An _archive_ is a local directory with snapshots and WAL
- * segments (`layout.ts`).
- */
+/** Errors of an archive, with stable codes. */
 import { CodedError } from "../../base/errors.ts";
 
 /**

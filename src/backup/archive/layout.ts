@@ -1,7 +1,7 @@
 /**
  * The files of an archive.
  *
- * An archive is a local directory with snapshots and WAL segments, from which the tools read a
+ * An _archive_ is a local directory with snapshots and WAL segments, from which the tools read a
  * cluster's past. It has one of two origins. Walnut up to 0.7.0 wrote its backups in this form. And
  * a command that reads a continuous backup first fetches the part that it needs into this form
  * (`continuous/reading/fetch.ts`).

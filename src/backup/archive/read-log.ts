@@ -1,6 +1,5 @@
 /**
  * Reads the log of an archive from beginning to end, and finds where it is interrupted or damaged.
- * An _archive_ is a local directory with snapshots and WAL segments (`layout.ts`).
  *
  * Unlike a member's WAL, an archived log can have gaps: a segment was not copied, or the member has
  * received a snapshot from its leader in place of entries. So the result is a list of parts.

@@ -1,7 +1,4 @@
-/**
- * Reads and writes `archive.json`, which has the facts that the archived files do not show. An
- * _archive_ is a local directory with snapshots and WAL segments (`layout.ts`).
- */
+/** Reads and writes `archive.json`, which has the facts that the archived files do not show. */
 import { maybeJson } from "../../base/input/json.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
 import type { Disk } from "../../base/platform/disk.ts";

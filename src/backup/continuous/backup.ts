@@ -2,19 +2,26 @@
  * The continuous backup at one URL, for a member or for `walnut archive` (docs/operate/backup.md).
  * The URL names an S3 bucket or a directory. Comments in this module say "bucket" for both.
  *
- * The leader uploads its committed log entries once a second, as one object called a frame. Now and
- * then it also uploads a snapshot of `db`. A snapshot and the frames after it rebuild the state at
- * any point in time. Frames form a timeline, which is one history of one cluster without gaps. A
- * restore, a change of the owner, or a loss of entries begins the next timeline.
+ * The leader uploads its committed log entries once a second, as one object called a _frame_. Now
+ * and then it also uploads a snapshot of `db`. A snapshot and the frames after it rebuild the state
+ * at any point in time. Frames form a _timeline_, which is one history of one cluster without gaps.
+ * A restore, a change of the owner, or a loss of entries begins the next timeline.
  *
- * The leader also checks the backup. An audit looks for missing objects, and a rehearsal is a trial
- * restore.
+ * A timeline's _record_ says whose timeline it is and where it begins, and its newest frame is its
+ * _head_. Each snapshot has a _manifest_, a small object that is written last, with the snapshot's
+ * checksum and a copy of the record. A reader asks for a _point_, which is a time, an index or a
+ * revision. etcd's entries have no timestamp, so an _arrival_ notes one time for a range of
+ * entries.
+ *
+ * The leader's periodic _upkeep_ merges runs of frames into larger objects, and removes expired
+ * objects. The leader also checks the backup. An audit looks for missing objects, and a rehearsal
+ * is a trial restore.
  *
  * ## Why two clusters cannot write one backup
  *
  * If a second cluster wrote into a backup, a restore could bring back staging's data in place of
  * production's. That is an easy mistake: a clone, which starts from copies of production's disks,
- * has production's cluster ID, log and backup URL. So only one cluster, the owner, may write. A
+ * has production's cluster ID, log and backup URL. So only one cluster, the _owner_, may write. A
  * bucket has no locks, and the clusters may not reach each other, so Walnut has these safeguards:
  *
  * 1. Frames have consecutive numbers, and each is written on the condition that its number is still
@@ -29,7 +36,7 @@
  * 4. The owner may be silent only because it was switched off to be cloned. So a cluster that
  *    shares no peer address with the owner is rejected even without an answer
  *    (`writing/attach/addresses.ts`).
- * 5. The owner changes through a seal, a last frame that names the successor. The seal takes the
+ * 5. The owner changes through a _seal_, a last frame that names the successor. The seal takes the
  *    number that the former owner needs next, so rule 1 fences that cluster out
  *    (`writing/attach/begin-timeline.ts`). A person can order such a change (`hand-over.ts`).
  *

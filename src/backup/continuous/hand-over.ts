@@ -1,7 +1,6 @@
 /**
  * Gives a backup to another cluster at a person's command, such as `walnut archive hand-over`.
- * Nothing is removed: the former owner's history (its _timeline_) can be restored until its
- * retention ends.
+ * Nothing is removed: the former owner's timeline can be restored until its retention ends.
  */
 import { BackupError } from "../service/errors.ts";
 import type { BackupDependencies } from "./dependencies.ts";

@@ -2,10 +2,9 @@
  * The restore that autopilot makes, in which the new cluster owns the backup before it serves.
  *
  * `prepare` does the slow work: it builds a data directory from the backup, and uploads the new
- * `db` as the first snapshot of the next _timeline_, the new cluster's history. The backup still
- * belongs to the old cluster then, so the caller can give the restore up if that cluster has
- * returned meanwhile. `complete` makes the change of the owner, which takes only a few small
- * requests.
+ * `db` as the first snapshot of the next timeline. The backup still belongs to the old cluster
+ * then, so the caller can give the restore up if that cluster has returned meanwhile. `complete`
+ * makes the change of the owner, which takes only a few small requests.
  */
 import { hexOfBytes, hexText } from "../../base/binary/text.ts";
 import { invariant } from "../../base/errors.ts";

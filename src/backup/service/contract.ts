@@ -205,7 +205,7 @@ export interface BackupState {
   readonly restore?: AutomaticRestore | undefined;
   /**
    * Set if this cluster is not backed up, because the backup has another owner. It is the ID of
-   * that owner's _tenure_, the timelines that it has written in a row. See `Ownership.conflict`.
+   * that owner's tenure. See `Ownership.conflict`.
    */
   readonly conflict?: string | undefined;
   /**

@@ -7,13 +7,12 @@
  * Nor may a member restore the backup, or start from an old disk, while the real cluster still
  * runs.
  *
- * **The mechanism.** A backup consists of _timelines_. Each is one history of one cluster:
- * snapshots, and the log after them in numbered _frames_. A member appends to a timeline only if
- * its own log continues it. After a start, that is not enough, because the log of a clone continues
- * it, too. So a leader that may be a copy leaves a question in the backup storage, and waits for
- * `OWNER_SILENT_MS`. If the owner answers, the cluster serves its clients but uploads nothing. If
- * two writers still race for one frame, the storage's conditional write lets only one of them win,
- * provided that the storage supports such writes (`continuous/writing/checked-store.ts`).
+ * **The mechanism.** A member appends to a timeline only if its own log continues it. After a
+ * start, that is not enough, because the log of a clone continues it, too. So a leader that may be
+ * a copy leaves a question in the backup storage, and waits for `OWNER_SILENT_MS`. If the owner
+ * answers, the cluster serves its clients but uploads nothing. If two writers still race for one
+ * frame, the storage's conditional write lets only one of them win, provided that the storage
+ * supports such writes (`continuous/writing/checked-store.ts`).
  *
  * **The states.** A process is in one of the four phases of `Ownership`. The writer, the start of a
  * member and the restore pass events to `step`, and carry out the effects that it returns. `RULES`

@@ -9,9 +9,9 @@
  * calls, that was every call ever made, and a third of all garbage was copied twice. In this table,
  * a deletion clears the slot at once.
  *
- * The table uses open addressing with linear probing. The _home slot_ of a key is where the search
- * for it begins. When a slot becomes free, later entries move into it, so no tombstones are needed.
- * The table doubles when it is half full. It halves when less than an eighth is in use, down to
+ * The table uses open addressing with linear probing. The search for a key begins at its home slot.
+ * When a slot becomes free, later entries move into it, so no tombstones are needed. The table
+ * doubles when it is half full. It halves when less than an eighth is in use, down to
  * `SLOTS_KEPT`.
  *
  * Invariant: there is no free slot between the home slot of a key and the slot that holds the key.

@@ -9,7 +9,7 @@ import { escapeLine } from "../../base/display/control-characters.ts";
 import { shellWord } from "../../base/display/shell-word.ts";
 import type { BackupPage } from "./facts.ts";
 
-/** The end of a backup's newest timeline. A timeline is one unbroken history in the backup. */
+/** The end of a backup's newest timeline. */
 export interface BackupTip {
   readonly url: string;
   /** The ID of the backup's cluster. It is undefined if the record that had the ID is lost. */

@@ -1,7 +1,8 @@
 /**
- * The notes are what autopilot remembers about a member across starts, in `member/autopilot.json`.
- * The file is inside `member`, so that it is moved, copied and lost together with the data that it
- * describes. A member without autopilot uses the file only for `force-flag.ts`.
+ * The _notes_ are what autopilot remembers about a member across starts, in
+ * `member/autopilot.json`. The file is inside `member`, so that it is moved, copied and lost
+ * together with the data that it describes. A member without autopilot uses the file only for
+ * `force-flag.ts`.
  *
  * Most notes identify the member's _history_, the sequence of writes that its log belongs to. One
  * cluster ID can have two histories after a _forced start_, which is a start as with

@@ -114,9 +114,8 @@ async function writeInitialPages(file: DiskFile, pageSize: number): Promise<void
 /**
  * Encodes two meta pages, an empty free list and an empty root leaf.
  *
- * Unlike bbolt, it _seals_ the last two pages, which means that it ends each with a checksum. The
- * meta pages record that all pages are sealed, and store the sum of the checksums of the tree's
- * pages (`format/tree-sum.ts`).
+ * Unlike bbolt, it seals the last two pages. The meta pages record that all pages are sealed, and
+ * store the sum of the checksums of the tree's pages (`format/tree-sum.ts`).
  */
 function encodeInitialPages(pageSize: number): Uint8Array {
   const bytes = new Uint8Array(INITIAL_PAGES * pageSize);

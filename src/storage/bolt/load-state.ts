@@ -1,13 +1,13 @@
 /**
- * Loads a _state_, which is one committed version of the database, when a file is opened and its
- * meta page is chosen. It finds the free pages of the state, as bbolt's `DB.loadFreelist` does, and
- * checks or adopts the tree sum (`format/tree-sum.ts`).
+ * Loads a state when a file is opened and its meta page is chosen. It finds the free pages of the
+ * state, as bbolt's `DB.loadFreelist` does, and checks or adopts the tree sum
+ * (`format/tree-sum.ts`).
  *
  * Both may need a walk of the whole tree, which takes long for a large file. A file that has both a
  * free list and a tree sum is walked only if a quicker check of that sum fails.
  *
- * The _tree sum_ is the sum of the page checksums, which reveals a lost write. To _adopt_ a sum is
- * to compute it from the pages as they are, for example in a file from etcd, which stores none.
+ * To _adopt_ a sum is to compute it from the pages as they are, for example in a file from etcd,
+ * which stores none.
  */
 import type { Log } from "../../base/platform/log.ts";
 import { checkFile, type CheckedFile, type CheckSource } from "./check/check.ts";

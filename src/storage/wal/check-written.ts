@@ -17,7 +17,7 @@ import { segmentsWithoutGap } from "./segment-names.ts";
 import type { WrittenLog } from "./writer.ts";
 
 const ignore = (): undefined => undefined;
-/** The reader passes each record to a _sink_. This check needs only the reader's own tests. */
+/** The sink does nothing, because this check needs only the reader's own tests. */
 const IGNORING_SINK: RecordSink = {
   entry: ignore,
   state: ignore,

@@ -77,8 +77,8 @@ export function reachOfLogAlone(
 }
 
 /**
- * Passes all records of a log to a _sink_, which is the object that builds the summary. The reader
- * may need two passes, and calls `makeSink` for each, with the index in the first segment's name.
+ * Passes all records of a log to a sink, which builds the summary. The reader may need two passes,
+ * and calls `makeSink` for each, with the index in the first segment's name.
  */
 async function readIntoSink<Sink extends HistorySink>(
   { disk, clock }: ReadDependencies,

@@ -1,6 +1,6 @@
 /**
  * Reads the entries after a snapshot into memory (etcd's `ReadAll`). `readLog` checks each record
- * on the way, and passes it to a _sink_, here a `ContentsSink`, which collects the entries.
+ * on the way, and passes it to a `ContentsSink`, which collects the entries.
  */
 import type { Clock } from "../../base/platform/clock.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState } from "../../base/proto/raft.ts";

@@ -134,7 +134,7 @@ export async function findDamagedTail(
 
 /**
  * Collects the snapshot records and the ranges of indexes of a log, but none of its entries. It is
- * a _sink_: `readLog` passes it each record that has passed its checks.
+ * a sink for `readLog`.
  */
 export class SummarySink implements RecordSink {
   readonly snapshots: WalSnapshot[] = [];

@@ -1,8 +1,7 @@
 /**
  * The subcommands `hand-over` and `fetch` of `walnut archive`.
  *
- * A backup consists of timelines. A timeline is one unbroken history that one cluster has written,
- * and only one cluster may write to a backup at a time. `hand-over` lets the operator choose that
+ * Only one cluster may write to a backup at a time. `hand-over` lets the operator choose that
  * cluster. `fetch` serves the archives of earlier releases, which are copies of files.
  */
 import { resolve } from "node:path";

@@ -1,9 +1,4 @@
-/**
- * Prints the report of `walnut archive verify` for the URL of a continuous backup.
- *
- * A backup consists of timelines. A timeline is one unbroken history that one cluster has written,
- * with its snapshots and its log entries.
- */
+/** Prints the report of `walnut archive verify` for the URL of a continuous backup. */
 import { join } from "node:path";
 import { timeText } from "../../backup/continuous/reading/advice.ts";
 import { Catalog } from "../../backup/continuous/reading/catalog.ts";

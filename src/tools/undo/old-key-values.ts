@@ -1,6 +1,6 @@
 /**
- * Reads the old key-values that `walnut undo` puts back. They come from the scratch store with the
- * rebuilt history of the keys, whose revisions are called steps (`key-history.ts`).
+ * Reads the old key-values that `walnut undo` puts back. They come from the scratch store of the
+ * key history.
  *
  * A deletion lists its keys in key order, but their old values lie in the store's file in the order
  * in which they were written. Read one by one, each value would cost a page at a random offset, and

@@ -3,8 +3,7 @@
  *
  * The replay starts with a copy of a database, the base, which has the history of the keys since
  * its last compaction. The log's later entries are then applied to that copy with the server's own
- * code. So the revisions of the scratch store, which are called steps, are the cluster's revisions,
- * and no value is in doubt.
+ * code. So the steps are the cluster's revisions, and no value is in doubt.
  */
 import type { CodedError } from "../../base/errors.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";

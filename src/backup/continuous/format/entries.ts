@@ -1,6 +1,6 @@
 /**
- * The backup uploads consecutive log entries as one _frame_ (`frame.ts`). This is the payload of a
- * frame, before it is compressed and encrypted. Numbers are big-endian.
+ * The payload of a frame (`frame.ts`), before it is compressed and encrypted. Numbers are
+ * big-endian.
  *
  * | bytes | content                      |
  * | ----- | ---------------------------- |

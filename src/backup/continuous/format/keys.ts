@@ -1,6 +1,6 @@
 /**
  * The keys of a backup's objects (docs/internals/formats/backup.md). Most objects belong to a
- * _timeline_, which is one history of one cluster: snapshots, and the log in numbered _frames_.
+ * timeline.
  *
  * Numbers are decimal, and are padded with zeros where a listing must have them in order. A bucket
  * may hold anything, so each `maybe…` parser accepts only the keys that Walnut writes, and returns

@@ -5,10 +5,10 @@
  * clone and its original can reach the same index and term with different entries. Nor can the
  * entries be compared, because they are encrypted, and a writer may have only the public key.
  *
- * So each uploaded batch of entries (a _frame_) has a proof of two parts in its unencrypted header.
- * The `mark` is the ID of the last request, which identifies the history up to that entry. The
- * `tailCrc` is a checksum that covers the entries after it, which have no request ID: those of
- * elections and of forced removals of members.
+ * So each frame has a proof of two parts in its unencrypted header. The `mark` is the ID of the
+ * last request, which identifies the history up to that entry. The `tailCrc` is a checksum that
+ * covers the entries after it, which have no request ID: those of elections and of forced removals
+ * of members.
  */
 import { crc32c } from "../../../base/binary/crc32c.ts";
 import { utf8FromText } from "../../../base/binary/text.ts";

@@ -1,11 +1,6 @@
 /**
  * The entry point for reading a backup: the catalog lists the timelines, and chooses the timeline
- * that has a point. A _point_ is a time, an index or a revision. A _timeline_ is one history of one
- * cluster in a backup: snapshots, and the log after them in numbered _frames_ (`timeline.ts`).
- *
- * A timeline has a _record_, which says whose timeline it is and where it begins. Each of its
- * snapshots has a _manifest_, which is written last, and has the snapshot's checksum and a copy of
- * the record.
+ * that has a point.
  *
  * A backup is read on a bad day, when some of its objects may be lost or damaged. So the readers in
  * this directory follow three rules:

@@ -1,7 +1,6 @@
 /**
  * Downloads a snapshot from the backup storage. The object is streamed, and compared with the size
- * and the SHA-256 in its manifest on the way. The _manifest_ is a small object that describes the
- * snapshot, and is uploaded after it.
+ * and the SHA-256 in its manifest on the way.
  */
 import { hexOfBytes } from "../../../base/binary/text.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";

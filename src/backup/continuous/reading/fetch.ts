@@ -3,9 +3,6 @@
  * (`archive/layout.ts`). Commands such as `walnut log` then read those files as they read any WAL
  * and snapshot, and need not know the backup's format.
  *
- * A _timeline_ is one history of one cluster in a backup: snapshots, and the log after them in
- * numbered _frames_ (`timeline.ts`).
- *
  * A command says what it needs, so that no more is downloaded than that. Damage in the log is an
  * error if that part must be replayed, or if no frame can be read at all. Otherwise the damaged
  * entries are left out, with a warning.

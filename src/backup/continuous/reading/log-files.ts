@@ -2,9 +2,6 @@
  * Turns the frames of a backup into the WAL segments and the arrival times of an archive
  * (`archive/layout.ts`), so that the tools can read them like any other log. All entries are marked
  * as committed. Nothing is synced, because the files are temporary.
- *
- * A _frame_ is one upload of consecutive entries (`../format/frame.ts`). An _arrival_ says when a
- * range of entries has arrived, since etcd's entries have no timestamp.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
 import type { Disk, DiskFile } from "../../../base/platform/disk.ts";

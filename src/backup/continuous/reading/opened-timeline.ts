@@ -1,7 +1,4 @@
-/**
- * The types in which `catalog.ts` returns a timeline to the readers of a backup. A _timeline_ is
- * one history of one cluster (`timeline.ts`).
- */
+/** The types in which `catalog.ts` returns a timeline to the readers of a backup. */
 import type { BackupEnd } from "../../service/contract.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -7,8 +7,8 @@
  * of the same history, and withdraws again all access that was withdrawn since
  * (`recovery/replay/withdraw-access.ts`).
  *
- * _Access_ means the users, the roles and their permissions. A _timeline_ is a stretch of one
- * cluster's history without gaps (`timeline.ts`). A history can go on through several timelines.
+ * _Access_ means the users, the roles and their permissions. A history can go on through several
+ * timelines.
  */
 import { CodedError } from "../../../base/errors.ts";
 import {

@@ -1,9 +1,6 @@
 /**
  * Rebuilds the database at a point that a person has named. It chooses the timeline that has the
  * point, rejects a point that the timeline does not reach, and collects the warnings to print.
- *
- * A _point_ is a time, an index or a revision. A _timeline_ is one history of one cluster in a
- * backup (`timeline.ts`).
  */
 import { BackupError } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";

@@ -2,12 +2,9 @@
  * Rebuilds the database at a point of one timeline. It downloads a snapshot from before the point,
  * and applies the entries after it with the same code that the server runs.
  *
- * A _point_ is a time, an index or a revision. A _timeline_ is one history of one cluster in a
- * backup: snapshots, and the log after them in numbered _frames_ (`timeline.ts`).
- *
- * Restores, rehearsals (the leader's periodic test restores) and `archive verify` all call
- * `rebuildFromTimeline`. `rebuild-from-backup.ts` adds the choice of the timeline, and
- * `rebuild-for-restore.ts` adds the newest users and roles to that.
+ * Restores, rehearsals and `archive verify` all call `rebuildFromTimeline`.
+ * `rebuild-from-backup.ts` adds the choice of the timeline, and `rebuild-for-restore.ts` adds the
+ * newest users and roles to that.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.ts";

@@ -2,9 +2,6 @@
  * Checks every object of one timeline for `walnut archive verify`, and works out which of its
  * states can be restored. An object that no identity (private key) decrypts is still compared with
  * its checksum.
- *
- * A _timeline_ is one history of one cluster in a backup: snapshots, and the log after them in
- * numbered _frames_ (`timeline.ts`).
  */
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";

@@ -1,11 +1,9 @@
 /**
- * Finds the record of a timeline, which says whose timeline it is and where it begins. A _timeline_
- * is one history of one cluster in a backup: snapshots, and the log after them in numbered _frames_
- * (`timeline.ts`).
+ * Finds the record of a timeline.
  *
- * Each complete snapshot has a _manifest_, a small object that describes it. The record has no
- * checksum, so its ID is compared with the manifests and the frames. Each manifest has a copy of
- * the record, so a lost or damaged record can be replaced as long as one manifest is left.
+ * The record has no checksum, so its ID is compared with the manifests and the frames. Each
+ * manifest has a copy of the record, so a lost or damaged record can be replaced as long as one
+ * manifest is left.
  */
 import { BackupError, isUnreadable } from "../../service/errors.ts";
 import type { BackupDependencies } from "../dependencies.ts";

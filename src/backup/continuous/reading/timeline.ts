@@ -2,13 +2,9 @@
  * Reads one timeline of a backup. A timeline is a history of one cluster without gaps: some
  * snapshots, and the log after them in frames with consecutive sequence numbers.
  *
- * A _frame_ holds consecutive entries, normally those of a second (`../format/frame.ts`). It is
- * first uploaded as an object of its own. Later a periodic job of the leader, the _upkeep_, joins
- * runs of frames into a _merged_ object, and removes the single objects. So a frame may be in
- * either place or in both, and may move while it is read.
- *
- * A timeline's _record_ says whose timeline it is and where it begins. Each snapshot has a
- * _manifest_, with the snapshot's checksum and a copy of the record.
+ * A frame is first uploaded as an object of its own. Later the upkeep joins runs of frames into a
+ * _merged_ object, and removes the single objects. So a frame may be in either place or in both,
+ * and may move while it is read.
  *
  * Nothing in the storage is trusted. Each frame is checked for its timeline, its sequence number
  * and its first entry.

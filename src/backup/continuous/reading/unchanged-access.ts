@@ -1,8 +1,7 @@
 /**
  * Finds the users and roles at the end of a timeline without a replay, in the usual case that its
  * last entries do not change them. A restore of an earlier state needs them, so that it does not
- * bring back access that was withdrawn since (`rebuild-for-restore.ts`). A _timeline_ is one
- * history of one cluster in a backup (`timeline.ts`).
+ * bring back access that was withdrawn since (`rebuild-for-restore.ts`).
  *
  * No function here reports damage, or a storage that fails. The caller falls back on a replay,
  * which reads the same objects and reports what is wrong.

@@ -1,10 +1,10 @@
 /**
  * Verifies a whole backup, for `walnut archive verify`.
  *
- * A backup consists of _timelines_, each of which is one history of one cluster. This file checks
- * every object of every timeline (`timeline-check.ts`). Checksums only show that the objects are as
- * they were written, so it then restores the newest state twice, from two snapshots. If both
- * results have the same hash, the log leads exactly from one state of the cluster to the next.
+ * This file checks every object of every timeline (`timeline-check.ts`). Checksums only show that
+ * the objects are as they were written, so it then restores the newest state twice, from two
+ * snapshots. If both results have the same hash, the log leads exactly from one state of the
+ * cluster to the next.
  */
 import type { KeysHash } from "../../service/contract.ts";
 import { BackupError } from "../../service/errors.ts";

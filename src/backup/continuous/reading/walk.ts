@@ -1,9 +1,6 @@
 /**
  * Moves through the frames of a timeline in the ways that a plain replay does not need: past
  * damage, and from the middle of the log.
- *
- * A _timeline_ is one history of one cluster in a backup: snapshots, and the log after them in
- * numbered _frames_ (`timeline.ts`).
  */
 import type { BackupEnd } from "../../service/contract.ts";
 import { type BackupError, isUnreadable } from "../../service/errors.ts";

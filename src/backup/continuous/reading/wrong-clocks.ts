@@ -4,9 +4,6 @@
  * The usual search takes the last snapshot before the time, and replays until an entry is later.
  * That relies on the order of the times. If they are out of order, this file collects the times of
  * the entries that matter, and lets `archive/time-order.ts` select among them.
- *
- * A _timeline_ is one history of one cluster in a backup: snapshots, and the log after them in
- * numbered _frames_ (`timeline.ts`).
  */
 import { isInOrder, selectByTime } from "../../archive/time-order.ts";
 import { BackupError, isUnreadable } from "../../service/errors.ts";
@@ -109,10 +106,7 @@ async function withEntriesNear(outline: readonly Landmark[], time: number): Prom
   return entries;
 }
 
-/**
- * Appends the last entry of each arrival after a landmark, up to `lastIndex`. An _arrival_ is a
- * range of entries for which the backup has noted one time.
- */
+/** Appends the last entry of each arrival after a landmark, up to `lastIndex`. */
 async function appendEntries(
   entries: DatedEntry[],
   from: Landmark,

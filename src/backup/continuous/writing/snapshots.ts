@@ -5,8 +5,7 @@
  *    cannot reuse the pages that become free, and that must not last as long as a slow upload
  *    takes.
  * 2. `uploadSnapshot` compresses, encrypts and uploads that file. Readers still ignore the object.
- * 3. `commitSnapshot` writes the _manifest_, which describes the object. Only then do readers use
- *    the snapshot.
+ * 3. `commitSnapshot` writes the manifest. Only then do readers use the snapshot.
  */
 import { equalBytes } from "../../../base/binary/bytes.ts";
 import { hexOfBytes } from "../../../base/binary/text.ts";

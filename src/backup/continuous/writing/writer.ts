@@ -8,12 +8,10 @@
  * - A follower has the role `none`. It uploads only at its stop, if it has recently applied
  *   entries.
  *
- * A backup consists of _timelines_. Each is one history of one cluster: snapshots, and the log
- * after them in numbered _frames_. Before it uploads, a writer must attach: it finds or begins the
- * timeline that it may write, and gets a `FrameAppender` for it. That is where a second cluster is
- * rejected. The writer attaches again whenever another writer may have been at work: after a change
- * of its role, after it has lost the race for a frame, and when the bucket differs from what it
- * expects.
+ * Before it uploads, a writer must attach: it finds or begins the timeline that it may write, and
+ * gets a `FrameAppender` for it. That is where a second cluster is rejected. The writer attaches
+ * again whenever another writer may have been at work: after a change of its role, after it has
+ * lost the race for a frame, and when the bucket differs from what it expects.
  *
  * `attach/` finds or begins the timeline, `log/` appends the entries to it, and `maintenance/` has
  * the leader's other work. A running member never waits for its writer, which reads the entries

@@ -10,16 +10,15 @@
  * 4. the file. If the operating system has not cached the page either, a non-blocking read ends
  *    with a `PageMiss` here (`../page-miss.ts`), and any other read blocks.
  *
- * A _node_ is the changed copy of a page that a write transaction has made (`../tree/node.ts`).
- * Until the commit, a branch refers to such a child directly, and not by a page id.
+ * Until the commit, a branch refers to a child that is a node (`../tree/node.ts`) directly, and not
+ * by a page id.
  *
  * Invariants:
  *
  * - A page that is not durable yet is pinned in the cache, so any other page can be read from the
  *   file.
- * - An id refers to the same contents for as long as a readable _state_, which is one committed
- *   version of the database, contains it. When the free list releases an id, its page leaves the
- *   cache.
+ * - An id refers to the same contents for as long as a readable state contains it. When the free
+ *   list releases an id, its page leaves the cache.
  */
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
@@ -405,8 +404,8 @@ export class PageStore {
   }
 
   /**
-   * Returns the _origin_ of a page, which is its position for reads and errors, after checking that
-   * the page is in the file and is not free.
+   * Returns the position of a page for reads and errors, after checking that the page is in the
+   * file and is not free.
    */
   #checkedOrigin(id: number): PageOrigin {
     const origin = this.#origin(id);

@@ -1,10 +1,10 @@
 /**
- * Checks one committed version (a _state_) of a database file, like bbolt's `Tx.Check`. It reads
- * every page from the file, and not from Walnut's cache. It checks that:
+ * Checks one state of a database file, like bbolt's `Tx.Check`. It reads every page from the file,
+ * and not from Walnut's cache. It checks that:
  *
  * - each reachable page is well-formed (`../format/parse-page.ts`), and is used only once;
  * - the keys of each page are in the range that the branches above give it;
- * - the checksums of the pages add up to the _tree sum_ in the meta page (`../format/tree-sum.ts`);
+ * - the checksums of the pages add up to the tree sum in the meta page (`../format/tree-sum.ts`);
  * - the free list is well-formed, and each page of the file is either used or free, but not both.
  *
  * The check goes on after a corrupt page, without the pages below it. It works in time slices, and

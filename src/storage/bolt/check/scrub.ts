@@ -2,10 +2,10 @@
  * A _scrub_ checks the pages of a running member's database file in the background, a few at a
  * time.
  *
- * `checkFile` holds one _state_, which is one committed version of the database, for its whole run.
- * If it ran slowly in the background, no freed page could be reused meanwhile, and the file would
- * grow. A scrub holds a state for only one step. Each step begins at the root of the durable state,
- * and continues at the key where the previous step ended.
+ * `checkFile` holds one state for its whole run. If it ran slowly in the background, no freed page
+ * could be reused meanwhile, and the file would grow. A scrub holds a state for only one step. Each
+ * step begins at the root of the durable state, and continues at the key where the previous step
+ * ended.
  *
  * The price is that a scrub cannot account for all pages. It also does not enter the buckets that
  * are nested in top-level buckets.

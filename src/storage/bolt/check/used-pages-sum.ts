@@ -1,10 +1,9 @@
 /**
- * Computes the _tree sum_, the sum of the page checksums that reveals a lost write
- * (`../format/tree-sum.ts`), when a database file is opened. It needs a free list, and is several
- * times faster than a walk of the tree. Apart from the meta pages and the list's own pages, all
- * pages that are not free belong to the tree. So they are read in the order of the file, and only
- * the header of each page and its _seal_, the checksum at its end, are used. Whether a page's bytes
- * match its seal is checked later, when the page is needed.
+ * Computes the tree sum (`../format/tree-sum.ts`) when a database file is opened. It needs a free
+ * list, and is several times faster than a walk of the tree. Apart from the meta pages and the
+ * list's own pages, all pages that are not free belong to the tree. So they are read in the order
+ * of the file, and only the header of each page and its seal are used. Whether a page's bytes match
+ * its seal is checked later, when the page is needed.
  *
  * If the result equals the stored sum, that sum is right. Any other result is only a reason to walk
  * the tree, because bbolt has been known to leave pages out of its free list.

@@ -1,7 +1,6 @@
 /**
- * The first step of a commit to the database file decides where each _node_, the changed copy of a
- * page, will be written. It is synchronous, and does not write to the file. `CommitQueue` carries
- * the plan out later.
+ * The first step of a commit to the database file decides where each node will be written. It is
+ * synchronous, and does not write to the file. `CommitQueue` carries the plan out later.
  */
 import type { PageAllocator } from "../tree/bucket-tree.ts";
 import type { FreeList } from "./free-list.ts";
@@ -10,10 +9,7 @@ import type { PageSet } from "../format/page-set.ts";
 import type { State } from "../transaction.ts";
 import type { PageChecksum } from "../format/tree-sum.ts";
 
-/**
- * The result of planning: everything that must be written to make the new _state_, which is one
- * version of the database, durable.
- */
+/** The result of planning: everything that must be written to make the new state durable. */
 export interface PlannedCommit {
   readonly state: State;
   /** The nodes to write, ordered by page id. */

@@ -1,7 +1,6 @@
 /**
  * Makes commits to the database file durable, one after another, in the background. Each commit
- * arrives with its pages allocated (`commit-plan.ts`), and creates a new _state_, which is one
- * version of the database.
+ * arrives with its pages allocated (`commit-plan.ts`), and creates a new state.
  *
  * The danger is a power failure in the middle of a commit. The file must then open with either the
  * previous state or the new state. That holds because a commit writes only pages that the previous
@@ -158,9 +157,8 @@ export class CommitQueue {
   }
 
   /**
-   * Unpins the _nodes_ (changed copies of pages) of a commit that has become durable, so that the
-   * cache may evict them. It also evicts the previous commit's leaves, because most new data is not
-   * read soon.
+   * Unpins the nodes of a commit that has become durable, so that the cache may evict them. It also
+   * evicts the previous commit's leaves, because most new data is not read soon.
    */
   #releaseNodes(nodes: readonly Node[]): void {
     for (const node of nodes) this.#pages.unpin(node.id);

@@ -4,8 +4,8 @@
  *
  * A page that a transaction frees is first _pending_. The previous tree still contains it, and the
  * last durable meta page or an open read transaction may need that tree. The page becomes _free_
- * when no readable _state_ (committed version of the database) contains it any more. The list in
- * the file has free and pending pages alike, because after a restart nobody reads an older state.
+ * when no readable state contains it any more. The list in the file has free and pending pages
+ * alike, because after a restart nobody reads an older state.
  *
  * Invariants: pages 0 and 1 are never free or pending, and no page is freed twice.
  */

@@ -1,6 +1,6 @@
 /**
  * Completes the database file that a defragmentation or a salvage builds, after a `TreeBuilder` has
- * written its trees. A _salvage_ rebuilds a damaged database from the pages that are left.
+ * written its trees.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { grownBytes, mapBytes } from "../commit/file-growth.ts";

@@ -62,7 +62,7 @@ export class PageAppender {
   }
 
   /**
-   * Appends a page with its padding and its checksum (the _seal_), and returns its id.
+   * Appends a page with its padding and its seal, and returns its id.
    *
    * @param size the size of the page's contents, including its header
    * @param encode must overwrite all of the first `size` bytes, because the buffer is reused

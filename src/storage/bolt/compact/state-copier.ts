@@ -1,9 +1,8 @@
 /**
- * Copies the buckets of one _state_ (committed version of the database) into new, densely filled
- * trees, for a defragmentation. It is the inner part of `compactBolt`, which decides when the copy
- * pauses, and waits for its writes.
+ * Copies the buckets of one state into new, densely filled trees, for a defragmentation. It is the
+ * inner part of `compactBolt`, which decides when the copy pauses, and waits for its writes.
  *
- * The copier also adds up the checksums of the pages that it reads, so that the _tree sum_ that the
+ * The copier also adds up the checksums of the pages that it reads, so that the tree sum that the
  * source stores (`../format/tree-sum.ts`) is checked without a second pass.
  */
 import { compareBytes } from "../../../base/binary/bytes.ts";

@@ -48,7 +48,7 @@ export function packedBytesOf(keyValueBytes: number, pageSize = PAGE_BYTES_DEFAU
 /**
  * Returns the size up to which the builder fills a leaf, given its size limit from `leafSizeMax`.
  * That limit is one page, or several pages for a leaf of large elements. Such a leaf is filled
- * completely, except for the _seal_, the checksum at its end.
+ * completely, except for the seal.
  */
 function fullLeafSize(sizeMax: number, pageSize: number): number {
   return sizeMax === pageSize ? pageSize * FILL_PERCENT : sizeMax - SEAL_BYTES;

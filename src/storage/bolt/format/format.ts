@@ -3,8 +3,8 @@
  * the bucket header. All integers are little endian. `docs/internals/formats/bolt.md` has the byte
  * tables and a worked example.
  *
- * Walnut adds two things, in bytes that bbolt ignores: a checksum at the end of each page (the
- * _seal_, see `SEAL_BYTES`), and the sum of those checksums in the meta page (`tree-sum.ts`).
+ * Walnut adds two things, in bytes that bbolt ignores: the seal (`SEAL_BYTES`) and the tree sum
+ * (`tree-sum.ts`).
  *
  * Page ids, transaction ids and sequences have 64 bits on disk. `readUint64LE` converts them to a
  * `number`, which is exact up to 2^53. A larger value stays at least that large, so every
@@ -71,9 +71,8 @@ export const META_END = TREE_SUM_AT + 12;
 const SUM_SEAL_ID = { original: 1, adopted: 2 } as const;
 
 /**
- * The size of the _seal_, which is Walnut's checksum of a page. It takes the last bytes of the
- * page, or of its last overflow page. It consists of a mark that depends on the page's id, and then
- * the CRC-32C of all bytes before.
+ * The size of the seal. It takes the last bytes of the page, or of its last overflow page. It
+ * consists of a mark that depends on the page's id, and then the CRC-32C of all bytes before.
  *
  * bbolt neither reads nor keeps these bytes. A page that bbolt writes has no mark, and is read
  * without this check.

@@ -2,10 +2,10 @@
  * Checks a page that was read from the file, before anything else uses it.
  *
  * bbolt trusts most of a page, so a flipped bit can crash it, or make it return wrong data. Here
- * each page is checked when it is read: its id, kind, length and _seal_ (the checksum that Walnut
- * adds at its end), and each of its elements. The keys and values must follow each other without a
- * gap, as every writer of the format stores them. The keys must not be empty, and must ascend
- * strictly. After that, no accessor of `Page` can read outside the page.
+ * each page is checked when it is read: its id, kind, length and seal, and each of its elements.
+ * The keys and values must follow each other without a gap, as every writer of the format stores
+ * them. The keys must not be empty, and must ascend strictly. After that, no accessor of `Page` can
+ * read outside the page.
  */
 import { compareBytes, isAllZero, readUint32LE } from "../../../base/binary/bytes.ts";
 import { BoltError, type BoltErrorCode } from "../errors.ts";

@@ -1,5 +1,5 @@
 /**
- * The _tree sum_ detects a write that the disk has lost. bbolt has nothing like it.
+ * The tree sum detects a write that the disk has lost. bbolt has nothing like it.
  *
  * A disk can lose the write of one page, and keep the older bytes there. Those bytes are
  * well-formed, and their own checksum is right. So each meta page stores the sum of the checksums
@@ -33,8 +33,8 @@ export const NO_CHECKSUM: Readonly<PageChecksum> = { value: 0 };
 
 /**
  * Returns what the page in `bytes[start, end)` adds to the tree sum, as a signed integer. That is
- * the checksum in its _seal_, the last bytes of the page. The seal is not verified here. A page
- * from bbolt has no seal, and counts with the CRC-32C of all its bytes.
+ * the checksum in its seal. The seal is not verified here. A page from bbolt has no seal, and
+ * counts with the CRC-32C of all its bytes.
  */
 export function checksumOf(bytes: Uint8Array, id: number, start = 0, end = bytes.length): number {
   if (hasSealMark(bytes, id, end)) return readUint32LE(bytes, end - 4) | 0;

@@ -9,7 +9,7 @@
  * - `scan` goes through the file, and recognizes a page by its own id in its header. It also finds
  *   pages that were freed and not reused yet, and nothing in such a page says that it is outdated.
  *
- * A _borrowed_ page is in a shared buffer, and is valid only until the next page is read.
+ * A borrowed page (`../format/page.ts`) is valid only until the next page is read.
  */
 import { isAllZero, readUint32LE } from "../../../base/binary/bytes.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";

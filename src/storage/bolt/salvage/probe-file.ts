@@ -1,7 +1,6 @@
 /**
- * Finds the meta pages and the page size of a damaged bolt file, for a _salvage_, which rebuilds
- * the database from the pages that are left (`damaged-file.ts`). A sector that the disk cannot read
- * is treated as missing, and is no error.
+ * Finds the meta pages and the page size of a damaged bolt file, for a salvage (`damaged-file.ts`).
+ * A sector that the disk cannot read is treated as missing, and is no error.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";

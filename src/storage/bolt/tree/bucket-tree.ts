@@ -5,8 +5,8 @@
  * the first change to a leaf copies that leaf, and all branches above it, into `Node`s (copy on
  * write). The tree is then a mix of nodes and unchanged pages, and reads of the same transaction
  * see the changes at once. The commit rebalances the nodes, assigns new pages to them, and frees
- * the pages that they replace. The page that a node replaces is its _origin_. In a branch, a child
- * is either a node or a number, which is the id of an unchanged page.
+ * the pages that they replace. In a branch, a child is either a node or a number, which is the id
+ * of an unchanged page.
  *
  * Two things differ from bbolt:
  *

@@ -4,7 +4,7 @@
  *
  * A node's life has three stages:
  *
- * 1. It is created, either empty or as the copy of a page. That page is its _origin_, which the
+ * 1. It is created, either empty or as the copy of a page. That page is its origin, which the
  *    commit frees.
  * 2. It is changed, split and merged. Its `id` is 0.
  * 3. The commit assigns pages to it, and it never changes again. The cache now returns it in place
@@ -80,7 +80,7 @@ export class Node implements TreePage {
   /** In a branch, the child of each key: the id of an unchanged page, or a node. */
   readonly children: (number | Node)[];
 
-  /** The size in bytes that the node has when it is encoded, without the _seal_ (page checksum). */
+  /** The size in bytes that the node has when it is encoded, without the seal. */
   size = PAGE_HEADER_BYTES;
   /** The id of the page that this node replaces; 0 if it replaces none. */
   originId = 0;

@@ -1,15 +1,14 @@
 /**
- * Rebalances a changed B+tree during a commit, before pages are assigned to its _nodes_, the
- * changed copies of pages. Empty nodes are removed, small nodes are merged with a sibling, and
- * large nodes are split. In each branch, the key of a changed child becomes that child's first
- * key.
+ * Rebalances a changed B+tree during a commit, before pages are assigned to its nodes. Empty nodes
+ * are removed, small nodes are merged with a sibling, and large nodes are split. In each branch,
+ * the key of a changed child becomes that child's first key.
  *
  * bbolt does this in two passes, `node.rebalance` and `node.spill`. Here one pass is enough,
  * because it works bottom-up: the children of a node are final before the node itself is
  * processed.
  *
- * A child that is a number is the id of an unchanged page. A node's _origin_ is the page of which
- * it is a copy. That page is freed here if the node leaves the tree.
+ * A child that is a number is the id of an unchanged page. A node's origin is freed here if the
+ * node leaves the tree.
  */
 import { Node, type PageFreer } from "./node.ts";
 import type { TreePage } from "../format/page.ts";

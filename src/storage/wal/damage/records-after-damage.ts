@@ -2,10 +2,10 @@
  * Searches the bytes after a damaged WAL record for proof that the record had been synced. etcd has
  * no counterpart: it takes the first sign of a torn write for the end of the log.
  *
- * A crash can damage only what was not synced yet. A _save_ writes some entries and then a hard
- * state. A writer syncs after each save that has entries, a new term or a new vote, and after each
- * snapshot record. Only hard states that change nothing but the commit index stay unsynced. So the
- * unsynced end of a log has this form, in which `state` is a hard state:
+ * A crash can damage only what was not synced yet. A writer syncs after each save that has entries,
+ * a new term or a new vote, and after each snapshot record. Only hard states that change nothing
+ * but the commit index stay unsynced. So the unsynced end of a log has this form, in which `state`
+ * is a hard state:
  *
  * ```text
  * commit-only state*  ( entry+ state?  |  state  |  snapshot )
@@ -83,8 +83,8 @@ type ChainedRecord = DecodedRecord & {
 };
 
 /**
- * Searches the _tail_ of a segment: its bytes from the damaged frame on. Its `dirtyBytes` are its
- * length without the zeros at its end (`segment-tail.ts`).
+ * Searches the tail of a segment, from the damaged frame on. Its `dirtyBytes` are its length
+ * without the zeros at its end (`segment-tail.ts`).
  */
 export function findRecordsAfterDamage(
   tail: SegmentTail,

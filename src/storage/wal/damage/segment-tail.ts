@@ -1,6 +1,6 @@
 /**
- * Reads the _tail_ of a segment: everything after its last valid record. In a healthy log the tail
- * is empty or all zeros. Any other bytes are kept, so that `torn-or-corrupt.ts` can examine them.
+ * Reads the tail of a segment. In a healthy log the tail is empty or all zeros. Any other bytes are
+ * kept, so that `torn-or-corrupt.ts` can examine them.
  */
 import { ENTRIES_BYTES_MAX } from "../../../base/limits.ts";
 import type { Clock } from "../../../base/platform/clock.ts";

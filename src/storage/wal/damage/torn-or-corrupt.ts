@@ -1,17 +1,17 @@
 /**
  * Tells a torn write from corruption, at the offset where the WAL's reader cannot go on.
  *
- * A _save_ appends some entries and a hard state. A crash during a save can leave a part of that
- * save on the disk. This is a _torn write_. The save was never acknowledged, so the log may be
- * truncated before it. _Corruption_ is damage to records that had been synced. Truncating those
- * would silently lose acknowledged entries, so the log is rejected.
+ * A crash during a save can leave a part of that save on the disk. This is a _torn write_. The save
+ * was never acknowledged, so the log may be truncated before it. _Corruption_ is damage to records
+ * that had been synced. Truncating those would silently lose acknowledged entries, so the log is
+ * rejected.
  *
  * Two facts tell them apart. A crash can damage only the last write, because every earlier write
  * was synced. And a disk writes a sector whole or not at all, into a file of zeros, so a crash
  * leaves zeros or a file that ends early, but never wrong bytes. Damage is therefore a torn write
  * only if it passes all of these tests:
  *
- * 1. It is in the last segment, after the segment's _head_ (its CRC record and its metadata).
+ * 1. It is in the last segment, after the segment's CRC record and metadata.
  * 2. It looks like missing data: a length field of zero, a file or a save that ends early, or an
  *    invalid frame with a sector of zeros. The test for that sector is etcd's `isTornEntry`.
  * 3. No later save follows it (`records-after-damage.ts`). etcd does not test this, and so opens a

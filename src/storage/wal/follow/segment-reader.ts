@@ -70,8 +70,7 @@ export class SegmentReader {
   headCrc: number | undefined;
   /**
    * The offset up to which the server has synced the segment, as far as the records show. A server
-   * begins a _save_, which appends entries and a hard state, only after it has synced the previous
-   * save. This never exceeds `offset`.
+   * begins a save only after it has synced the previous save. This never exceeds `offset`.
    */
   syncedOffset = 0;
   /** The running checksum at `syncedOffset`. */

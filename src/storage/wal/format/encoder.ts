@@ -1,7 +1,7 @@
 /**
  * Encodes records into one reused buffer, with exactly the bytes that etcd's `encoder` writes.
  *
- * A segment is a sequence of _frames_, and each frame holds one record:
+ * A segment is a sequence of frames, and each frame holds one record:
  *
  * ```text
  * | length field, 8 bytes | record: type, crc, data (protobuf) | zeros up to a multiple of 8 |

@@ -3,10 +3,9 @@
  *
  * The checksum does not cover a record's type. A flipped bit there turns a hard state into an
  * entry, say, and the checksum still matches. These rules detect that, and also files of two logs
- * that were mixed. The reader applies them to each record, and the writer to each _save_, which
- * appends some entries and a hard state.
+ * that were mixed. The reader applies them to each record, and the writer to each save.
  *
- * - A segment begins with its _head_: a CRC record and the metadata. Neither occurs anywhere else.
+ * - A segment begins with a CRC record and the metadata. Neither occurs anywhere else.
  * - The term and the commit index never decrease, and a vote does not change within its term.
  * - The commit index does not lie beyond the end of the log.
  * - An entry follows the previous entry, or overwrites the entries from its index on. It never

@@ -1,7 +1,6 @@
 /**
  * Builds a `LogHistory`, the summary from which a member's start and `walnut doctor` judge a
- * write-ahead log. It is a _sink_, to which a reader passes the records in order. The log may be
- * damaged.
+ * write-ahead log. It is a reader's sink. The log may be damaged.
  *
  * The hard part is to say which entries can be trusted. The log is append-only, so it still has the
  * uncommitted entries that a later leader has replaced. Usually the replacing entries show that.

@@ -131,7 +131,7 @@ class Salvage {
     const rankedLogs = this.#logs.toSorted((a, b) => compareLogs(a, b, isKnownMember));
     const ownLog = rankedLogs[0] ?? this.#currentLog;
 
-    // A segment gets its name only after its _head_ (CRC record, metadata and hard state) is
+    // A segment gets its name only after its head (CRC record, metadata and hard state) is
     // synced, so a last segment without a head has lost its content.
     if (this.#lastReadableName !== this.#allSegments.at(-1)?.name) ownLog.sink.damage();
 

@@ -3,10 +3,10 @@
  * is the loop of etcd's `ReadAll`.
  *
  * Opening, verifying, repairing and summarizing a log all use this one loop, so they always agree
- * on whether a log is valid. They differ only in the _sink_ (`RecordSink`) that receives the
+ * on whether a log is valid. They differ only in the sink (`RecordSink`) that receives the
  * records.
  *
- * Each _frame_, which is one record with its length field and padding, is checked in this order:
+ * Each frame is checked in this order:
  *
  * 1. its form (`FrameParser`);
  * 2. its checksum, which continues that of the previous record;
@@ -152,10 +152,9 @@ export interface LogEnd extends SegmentEnd {
 /**
  * Reads and checks all of `segments`, which must not be empty, and passes the records to a sink.
  *
- * A _save_ appends some entries and then a hard state, and a crash can come between the two. If
- * those entries have a new term, they must be dropped, but the sink has received them by the time
- * that this shows. So the log is then read a second time, into a new sink, and only up to that
- * save.
+ * A crash can come between the entries of a save and its hard state. If those entries have a new
+ * term, they must be dropped, but the sink has received them by the time that this shows. So the
+ * log is then read a second time, into a new sink, and only up to that save.
  *
  * @param makeSink is called once for each pass
  * @throws WalError unless the log is intact, or has only a torn end
@@ -454,7 +453,7 @@ class ReadPass {
   async #finishSegment(stream: SegmentStream, reason: StopReason): Promise<SegmentEnd> {
     const segment = this.#segment;
     const { zerosFrom, segmentBytes = SEGMENT_BYTES } = this.#options;
-    // The frame must be examined first, because reading the _tail_, which is the rest of the file,
+    // The frame must be examined first, because reading the tail
     // overwrites the stream's buffer.
     const stop = this.#examineStop(stream, reason);
 

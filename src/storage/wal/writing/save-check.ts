@@ -1,8 +1,7 @@
 /**
- * Checks each _save_, which appends entries and a hard state to the WAL, before a byte of it is
- * written. It applies the same rules as the reader (`../format/log-rules.ts`). Otherwise the log
- * could acknowledge a save, and then reject it as corruption after a restart. etcd has no such
- * check.
+ * Checks each save before a byte of it is written. It applies the same rules as the reader
+ * (`../format/log-rules.ts`). Otherwise the log could acknowledge a save, and then reject it as
+ * corruption after a restart. etcd has no such check.
  *
  * A log can end after any save, so each save must also be a valid end of the log.
  */

@@ -7,7 +7,7 @@
  * on zeros after the last record.
  *
  * The file gets its full size and its disk space at once, so that a full disk is detected here and
- * not in the middle of a _save_, the append of entries and a hard state.
+ * not in the middle of a save.
  *
  * Some file systems cannot allocate space. There the file is filled with zeros from the front:
  *

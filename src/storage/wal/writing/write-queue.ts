@@ -2,9 +2,8 @@
  * The queue in front of the disk, which gives the WAL its group commit.
  *
  * A sync takes about as long for a hundred entries as for one. So while the disk works on one
- * batch, new _saves_ (entries with a hard state) wait here, and together they become the next
- * batch. No timer is involved: an idle disk starts on a save at once, and batches grow by
- * themselves as the load grows.
+ * batch, new saves wait here, and together they become the next batch. No timer is involved: an
+ * idle disk starts on a save at once, and batches grow by themselves as the load grows.
  *
  * etcd's WAL has no such queue, because its `Save` blocks the caller until the sync has ended.
  */

@@ -20,7 +20,7 @@ import { identityOf, membersOf } from "../../../recovery/verdict/rules/membershi
 import { historyOf } from "../../../recovery/verdict/rules/own-files.ts";
 import { memberIdText } from "../../../storage/membership/member.ts";
 
-/** The newest timeline (one unbroken history) of a backup, and the position at which it ends. */
+/** The newest timeline of a backup, and the position at which it ends. */
 export interface BackupEnd {
   readonly record: TimelineRecord;
   readonly position: Position;

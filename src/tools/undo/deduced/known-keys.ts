@@ -5,8 +5,7 @@
  * key stay readable.
  *
  * Every change of a key, even a deletion, puts a record under that key. So each change makes one
- * revision of the scratch store, which is called a step. A key without a record has been seen
- * neither in the log nor in a database.
+ * step. A key without a record has been seen neither in the log nor in a database.
  *
  * A record is encoded like this:
  *

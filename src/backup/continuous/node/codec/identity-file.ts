@@ -1,7 +1,7 @@
 /**
  * Reads the identity file (`--backup-identity-file`), whose keys decrypt a backup. It has one
- * _identity_ on each line, which is the tool age's word for a private key. No error quotes a line
- * of the file, because any line may be a secret.
+ * identity on each line (`age.ts`). No error quotes a line of the file, because any line may be a
+ * secret.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 import { textOfFile } from "../../../../base/input/text-file.ts";

@@ -1,7 +1,6 @@
 /**
- * Decides with which keys the backup is encrypted. As in the tool `age`, a _recipient_ is a public
- * key, and the _identity file_ has the private keys. A backup is unencrypted only on explicit
- * request, so that a setting that gets lost cannot expose the data.
+ * Decides with which keys the backup is encrypted (`age.ts`). A backup is unencrypted only on
+ * explicit request, so that a setting that gets lost cannot expose the data.
  */
 import { BackupError } from "../../../service/errors.ts";
 

@@ -1,8 +1,7 @@
 /**
  * Attaches a writer to the backup: finds the timeline that the member may continue, begins a new
  * timeline, or rejects the member's cluster. No frame is uploaded before that, so this is the gate
- * that keeps a second cluster out. The header of `continuous/backup.ts` explains the safeguards,
- * and the words _timeline_, _frame_ and _owner_.
+ * that keeps a second cluster out. The header of `continuous/backup.ts` explains the safeguards.
  *
  * One attempt has three steps:
  *

@@ -1,7 +1,6 @@
 /**
- * A _timeline_ is one history of one cluster in the backup, whose log is stored in numbered
- * _frames_. This file ends one timeline and begins the next, which is also how a backup changes its
- * owner. The steps have this order:
+ * Ends one timeline and begins the next, which is also how a backup changes its owner. The steps
+ * have this order:
  *
  * 1. The caller uploads the new timeline's first snapshot, so that no timeline is ever without one.
  * 2. The previous timeline is sealed. A seal is a frame without entries that names the successor.

@@ -1,7 +1,6 @@
 /**
- * Only one cluster, the _owner_, may write a backup. This file tells the operator of a rejected
- * cluster why it is not backed up, and what to do. The remedy that loses least comes first. The
- * first case that applies wins:
+ * Tells the operator of a rejected cluster why it is not backed up, and what to do. The remedy that
+ * loses least comes first. The first case that applies wins:
  *
  * | case                                                              | `cause`           |
  * | ----------------------------------------------------------------- | ----------------- |

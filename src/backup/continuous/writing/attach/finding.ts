@@ -1,7 +1,4 @@
 /**
- * A backup consists of _timelines_, each one history of one cluster. A timeline is _sealed_ when a
- * last upload has named the cluster that may begin the next.
- *
  * This file says what the newest timeline means for a member, without I/O. It condenses the facts
  * that the `Attacher` has gathered into a `WriterView`, by which the rules in
  * `backup/service/ownership.ts` decide whether the member may write. The heart of the view is one

@@ -1,5 +1,5 @@
 /**
- * The snapshot with which a running member begins a _timeline_, a new history in the backup.
+ * The snapshot with which a running member begins a timeline.
  *
  * Copying and uploading a large `db` takes long, and the attempt to begin the timeline
  * (`attacher.ts`) may fail at any step. So the local copy and the upload are kept, and the next

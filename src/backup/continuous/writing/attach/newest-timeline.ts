@@ -1,6 +1,6 @@
 /**
- * Reads where the backup ends: its newest history (_timeline_), and the last uploaded batch of
- * entries (_frame_) in it. Each decision about who may write the backup starts from there.
+ * Reads where the backup ends: its newest timeline, and the last frame in it. Each decision about
+ * who may write the backup starts from there.
  */
 import { BackupError } from "../../../service/errors.ts";
 import type { BackupDependencies } from "../../dependencies.ts";

@@ -1,6 +1,5 @@
 /**
- * Appends a member's entries to a _timeline_, which is one cluster's history in the backup. Each
- * upload is one object with consecutive entries, called a _frame_.
+ * Appends a member's entries to a timeline, one frame at a time.
  *
  * Each frame gets the number after that of the newest frame, the head. It is written on the
  * condition that no object has this number yet. So the bucket decides each race between writers,
@@ -9,11 +8,11 @@
  * (`../attach/attacher.ts`), which checks its log against the winner's frame. A bucket without
  * conditional writes cannot decide a race, and Walnut warns of that (`checked-store.ts`).
  *
- * Even with conditional writes, there is one hole. The leader's periodic _upkeep_ merges frames
- * into larger objects. When it has removed a merged frame's own object, the number is free again,
- * and a writer with an old head could take it. Two rules close the hole. A writer that has not
- * confirmed its head recently checks the listing before it writes. And upkeep removes a frame only
- * long after it has seen a later frame.
+ * Even with conditional writes, there is one hole. The upkeep merges frames into larger objects.
+ * When it has removed a merged frame's own object, the number is free again, and a writer with an
+ * old head could take it. Two rules close the hole. A writer that has not confirmed its head
+ * recently checks the listing before it writes. And upkeep removes a frame only long after it has
+ * seen a later frame.
  */
 import type { Entry } from "../../../../base/proto/raft.ts";
 import { isInOrder } from "../../../archive/time-order.ts";

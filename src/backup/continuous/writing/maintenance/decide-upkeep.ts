@@ -1,10 +1,9 @@
 /**
- * Decides which objects of one history (_timeline_) in the backup are merged, and which are
- * removed, without I/O.
+ * Decides which objects of one timeline are merged, and which are removed, without I/O.
  *
- * A busy cluster uploads a batch of entries (a _frame_) each second, and a restore would need a
- * request for each. So runs of frames are merged into large objects. The single frames are removed
- * in a later pass, when readers and writers have had time to notice the merged object.
+ * A busy cluster uploads a frame each second, and a restore would need a request for each. So runs
+ * of frames are merged into large objects. The single frames are removed in a later pass, when
+ * readers and writers have had time to notice the merged object.
  *
  * Retention keeps the newest snapshot from before the retention time, because the oldest point in
  * time to keep is restored from that snapshot. It also keeps everything after it, and removes the

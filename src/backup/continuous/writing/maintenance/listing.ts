@@ -1,6 +1,6 @@
 /**
- * Lists the objects of one history (_timeline_) in the backup, and tells from their keys alone
- * which snapshots are complete and which batches of entries (_frames_) are missing.
+ * Lists the objects of one timeline, and tells from their keys alone which snapshots are complete
+ * and which frames are missing.
  */
 import {
   prefixOf,

@@ -1,7 +1,7 @@
 /**
  * Takes the leader's periodic snapshots for the backup, in the three steps of `../snapshots.ts`:
- * copy `db`, upload the copy, and write the _manifest_ that describes it. After a failure, the next
- * attempt goes on from the step that has failed, unless the copy has grown old.
+ * copy `db`, upload the copy, and write the manifest. After a failure, the next attempt goes on
+ * from the step that has failed, unless the copy has grown old.
  *
  * No object is written twice under one name. An upload that has failed may still arrive later, and
  * encrypting the same file again gives other bytes, which would not match the manifest.

@@ -1,7 +1,4 @@
 /**
- * A _timeline_ is one cluster's history in the backup: snapshots, and the log in numbered _frames_,
- * of which the newest is the _head_.
- *
  * The maintainer does the work that keeps a timeline restorable, beside the upload of the log. Only
  * the leader has a maintainer, and it lasts while that member leads and writes the same timeline.
  * It runs three tasks:

@@ -1,6 +1,6 @@
 /**
- * _Upkeep_ merges the backup's small objects and removes its expired objects, as `decide-upkeep.ts`
- * plans it. The header of `../../backup.ts` explains timelines and frames.
+ * Merges the backup's small objects and removes its expired objects, as `decide-upkeep.ts` plans
+ * it.
  *
  * Upkeep needs no encryption key, because a merged object is just its frames in a row. It may be
  * interrupted anywhere, and two writers may run it at once.

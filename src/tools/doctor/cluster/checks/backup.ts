@@ -243,8 +243,8 @@ function differentStorageProblems(
  * Whether a member's last reading of the backup contradicts the leader's. In one storage, a member
  * that has read after the leader must have found at least what the leader found.
  *
- * A reading is the field `seen`: the backup's newest timeline (one unbroken history) with its last
- * entry. Timelines are numbered from 1, and each also has a random ID.
+ * A reading is the field `seen`: the backup's newest timeline with its last entry. Timelines are
+ * numbered from 1, and each also has a random ID.
  */
 function seesOtherStorage({ url, seen }: BackupPage, leader: BackupPage): boolean {
   // The leader reports the timeline 0 until it knows the end of the backup.

@@ -22,7 +22,6 @@ export function isOpenEnd(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }
 
-/** Whether the key is in the range. */
 export function hasKey({ key: low, rangeEnd: end }: KeyRange, key: Uint8Array): boolean {
   if (end.length === 0) return equalBytes(low, key);
   return compareBytes(key, low) >= 0 && (isOpenEnd(end) || compareBytes(key, end) < 0);

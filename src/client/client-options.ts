@@ -8,7 +8,6 @@ export interface ClientOptions extends MessageLimits {
   readonly endpoints: readonly string[];
   /** How long to wait for one endpoint before others are tried. More than 500 counts as 500. */
   readonly dialTimeoutMs: number;
-  /** Timeout of a call. */
   readonly callTimeoutMs: number;
   /** How long a call waits for a connection to any endpoint; until its own timeout when omitted. */
   readonly connectTimeoutMs?: number | undefined;

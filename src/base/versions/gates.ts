@@ -24,7 +24,6 @@ export const FEATURE_GATES = {
   FastLeaseKeepAlive: { stage: "beta", since: "3.7" },
 } as const satisfies Readonly<Record<string, FeatureGate>>;
 
-/** The name of a feature gate. */
 export type GateName = keyof typeof FEATURE_GATES;
 
 export const GATE_NAMES = Object.keys(FEATURE_GATES) as readonly GateName[];
@@ -39,7 +38,6 @@ export function isOnByDefault(name: GateName): boolean {
   return FEATURE_GATES[name].stage === "beta";
 }
 
-/** Returns the gates that a version of etcd has. */
 export function gatesOf(version: EtcdVersion): GateName[] {
   return GATE_NAMES.filter((name) => !isOlderVersion(version, FEATURE_GATES[name].since));
 }

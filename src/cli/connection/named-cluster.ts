@@ -17,7 +17,6 @@ const ENDPOINT_VARIABLES = [
   "ETCDCTL_DEFAULT_ENDPOINTS",
 ];
 
-/** The flags that name a cluster. */
 export interface ClusterNameFlags {
   readonly endpoints?: string | undefined;
   readonly clusterDir?: string | undefined;

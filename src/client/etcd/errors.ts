@@ -46,7 +46,6 @@ export class EtcdError extends CodedError<EtcdErrorCode> {
   readonly reason: ErrorReason | undefined = reasonOf(this.cause);
 }
 
-/** Whether an error is an `EtcdError` with this code. */
 export function hasCode(error: unknown, code: EtcdErrorCode): boolean {
   return error instanceof EtcdError && error.code === code;
 }

@@ -95,7 +95,6 @@ export class Users {
     await this.#write(methods.roleAdd, AuthRoleAddRequest.fromPartial({ name }), options);
   }
 
-  /** Deletes a role. */
   async deleteRole(role: string, options?: CallOptions): Promise<void> {
     await this.#write(methods.roleDelete, { role }, options);
   }

@@ -18,7 +18,6 @@ const EXIT_DISK = 74;
 /** An internal error. This is `EX_SOFTWARE` of sysexits. */
 export const EXIT_BUG = 70;
 
-/** Returns the exit code for the error with which a start has failed. */
 export function exitCodeOfFailedStart(error: unknown): number {
   if (error instanceof ArgumentError) return error.exitCode;
   return error instanceof CodedError ? EXIT_REJECTED : EXIT_BUG;

@@ -63,7 +63,6 @@ export interface UnaryRequest<Response> {
   readonly metadata: Metadata;
   /** The encoded request. It must not change. */
   readonly message: Uint8Array;
-  /** Decodes the response. */
   readonly decode: (bytes: Buffer) => Response;
   /** Without it, a response of any size is held in memory. */
   readonly oversize?: Oversize<Response> | undefined;

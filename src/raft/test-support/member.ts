@@ -10,7 +10,6 @@ import { configWith, storageWith } from "./messages.ts";
 export class LoneMember {
   readonly node: RawNode;
   readonly storage: MemoryStorage;
-  /** The applied entries. */
   readonly applied: Entry[] = [];
 
   constructor(storage: MemoryStorage, more: Partial<RaftConfig> = {}) {

@@ -40,7 +40,6 @@ interface ReplayToOptions extends Pick<
   readonly mayStartThere: boolean;
 }
 
-/** The result of `replayTo`. */
 export type ReplayToResult =
   /** A replay has reached the target. `base` is undefined if it has used the log alone. */
   | { readonly replayed: Replayed; readonly base: BaseFile | undefined }

@@ -15,7 +15,6 @@ export interface ExaminedDirectory {
   readonly verdict: Verdict;
 }
 
-/** The directories of one cluster. */
 export interface ClusterDirectories {
   /** The cluster ID in hexadecimal, or null if none of the directories has a log. */
   readonly id: string | null;

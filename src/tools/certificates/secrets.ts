@@ -24,7 +24,6 @@ export const SECRET_FILES = {
   "root-password": { current: FILES.rootPassword, next: FILES.newRootPassword },
 } as const;
 
-/** Returns a new random password. */
 export function randomPassword(): string {
   return randomBytes(20).toString("hex");
 }

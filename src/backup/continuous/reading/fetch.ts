@@ -59,7 +59,6 @@ export interface FetchOptions {
   readonly onProgress?: ProgressListener | undefined;
 }
 
-/** The result of a fetch. */
 export interface FetchResult {
   /** The number of the timeline that was read. */
   readonly timeline: number;

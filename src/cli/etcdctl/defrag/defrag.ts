@@ -30,7 +30,6 @@ import { withOwnerKept } from "../../command/file-owner.ts";
 /** About how many times an offline defragmentation reads the file, for the progress bar. */
 const READING_PASSES = 3;
 
-/** The flags of `defrag`. */
 export interface DefragFlags extends TimeoutFlag {
   readonly cluster?: boolean;
   /** Empty if the flag is not given. */

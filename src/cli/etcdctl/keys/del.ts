@@ -6,7 +6,6 @@ import { quoteText } from "../../io/go-text.ts";
 import type { CommandContext, Run } from "../../command/command.ts";
 import { parseKeyRange, rejectBothFlags, type RangeFlags, type ToBytes } from "./key-arguments.ts";
 
-/** The flags of `del`. */
 export interface DelOptions extends RangeFlags {
   readonly prevKv?: boolean;
   /** Confirms that two arguments are meant as a range. */

@@ -17,7 +17,6 @@ import {
   type ToBytes,
 } from "./key-arguments.ts";
 
-/** The flags of `get`. */
 export interface GetOptions extends RangeFlags {
   readonly consistency: string;
   readonly order: string;

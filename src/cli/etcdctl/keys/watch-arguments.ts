@@ -10,7 +10,6 @@ import { badArguments } from "../../io/failure.ts";
 import { quoteText } from "../../io/go-text.ts";
 import type { ToBytes } from "./key-arguments.ts";
 
-/** The flags of `watch`. */
 export interface WatchFlags {
   readonly interactive?: boolean;
   readonly prefix?: boolean;

@@ -9,7 +9,6 @@ import type { Run, CommandContext } from "../../command/command.ts";
 import { badArguments } from "../../io/failure.ts";
 import { untilSessionEnds, withSession } from "./held-key.ts";
 
-/** The flags of `elect`. */
 export interface ElectFlags {
   readonly listen?: boolean;
 }

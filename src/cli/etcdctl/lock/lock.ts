@@ -31,7 +31,6 @@ const LOSS_TEXTS: Readonly<Record<LossCause, string>> = {
   session: "the lock's lease has ended, or could not be renewed in time",
 };
 
-/** The flags of `lock`. */
 export interface LockFlags {
   /** The TTL of the lock's lease, in seconds. */
   readonly ttl: number;

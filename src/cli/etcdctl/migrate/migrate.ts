@@ -16,7 +16,6 @@ import {
   type TimeoutFlag,
 } from "../../sources/file-access.ts";
 
-/** The flags of `migrate`. */
 export interface MigrateFlags extends TimeoutFlag {
   readonly dataDir?: string;
   readonly targetVersion?: string;

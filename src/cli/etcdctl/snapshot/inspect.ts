@@ -28,7 +28,6 @@ export interface HashKvFlags extends TimeoutFlag {
   readonly rev: number;
 }
 
-/** Runs `snapshot status`. */
 export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, args) => {
   const path = onlyArgument(args, "snapshot status requires exactly one argument");
   const platform = offlinePlatform();

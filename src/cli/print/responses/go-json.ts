@@ -28,7 +28,6 @@ interface EncodedList {
   readonly encoded: Iterable<string>;
 }
 
-/** Returns the JSON of a value as one string. */
 export function goJson(value: GoJson): string {
   return [...goJsonParts(value)].join("");
 }

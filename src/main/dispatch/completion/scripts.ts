@@ -27,7 +27,6 @@ _walnut() {
 complete -F _walnut walnut
 `;
 
-/** Returns the script for zsh. */
 export const zsh = ({ noDescriptions }: ScriptFlags): string => `#compdef walnut
 _walnut() {
   local line files=0
@@ -48,7 +47,6 @@ _walnut() {
 if [ "$funcstack[1]" = "_walnut" ]; then _walnut "$@"; else compdef _walnut walnut; fi
 `;
 
-/** Returns the script for fish. */
 export const fish = ({ noDescriptions }: ScriptFlags): string => `# fish completion for walnut
 function __walnut_complete
     set -l words (commandline -opc) (commandline -ct)

@@ -33,7 +33,6 @@ const RANGE_STREAM_PATH = "/etcdserverpb.KV/RangeStream";
 /** This method is labeled as the server stream that gRPC defines, but its handler is bidirectional. */
 const HEALTH_WATCH_PATH = "/grpc.health.v1.Health/Watch";
 
-/** The series of one method. */
 interface MethodSeries {
   readonly labels: Labels;
   readonly started: Sample;

@@ -118,7 +118,6 @@ export class FakeMember implements MemberServices {
   failWith: Error | undefined;
   learner = false;
   version: string | undefined = "3.5.0";
-  /** The other members. */
   others: Member[] = [];
   raised: AlarmMember[] = [];
   database = new Uint8Array(100_000).fill(7);

@@ -58,7 +58,6 @@ const NOT_CACHED = new PageMiss(Promise.resolve());
 /** A page with its overflow pages, which is not checked yet, or the reason why it could not be read. */
 type FetchResult = Uint8Array | { readonly error: unknown };
 
-/** The fetch of one page. */
 interface PageFetch {
   /** Undefined until the page has been read. */
   result: FetchResult | undefined;

@@ -288,7 +288,6 @@ export interface CertificateView {
   readonly expiresAt: number | null;
 }
 
-/** The view `users`. */
 export interface UsersView {
   /** When the users were read. */
   readonly time: number;

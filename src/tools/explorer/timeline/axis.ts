@@ -25,7 +25,6 @@ const ROUND_DURATIONS_MS = [
 export interface Axis {
   readonly start: number;
   readonly step: number;
-  /** The number of bars. */
   readonly bars: number;
   readonly ticks: readonly TickView[];
 }

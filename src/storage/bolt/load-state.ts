@@ -16,7 +16,7 @@ import { FIRST_DATA_PAGE, type Meta } from "./format/format.ts";
 import { FreeList } from "./commit/free-list.ts";
 import { parseFreeListPage } from "./format/free-list-page.ts";
 import { PageSet } from "./format/page-set.ts";
-import { originOf } from "./format/parse-page.ts";
+import { locationOf } from "./format/parse-page.ts";
 import type { State } from "./transaction.ts";
 import { sumUsedPages } from "./check/used-pages-sum.ts";
 import { fetchWholePage } from "./cache/whole-page.ts";
@@ -121,9 +121,9 @@ async function loadWithFreeList(
   const { file, path, meta } = source;
 
   // 1. Read the free list.
-  const origin = originOf(path, meta, freeListId);
-  const bytes = await fetchWholePage(file, origin, meta.highWater);
-  const { set, pageCount: freeListPageCount } = parseFreeListPage(bytes, origin, meta.highWater);
+  const location = locationOf(path, meta, freeListId);
+  const bytes = await fetchWholePage(file, location, meta.highWater);
+  const { set, pageCount: freeListPageCount } = parseFreeListPage(bytes, location, meta.highWater);
   const freeList = new FreeList(set);
 
   // 2. Decide whether the tree must be walked: to adopt a sum, or because the quick check fails.

@@ -19,13 +19,13 @@ test("an urgent read-ahead leaves a large page to the get that waits for it", as
   bytes.writeUInt32LE(20, LARGE * PAGE_BYTES + 12); // its overflow pages
   const read = (into: Uint8Array, offset: number): Promise<number> =>
     Promise.resolve(bytes.copy(into, 0, offset));
-  const originOf = (id: number) => ({
+  const locationOf = (id: number) => ({
     path: "db",
     pageSize: PAGE_BYTES,
     id,
     offset: id * PAGE_BYTES,
   });
-  const pages = new FetchedPages({ read } as DiskFile, originOf, 0, { now: () => 0 });
+  const pages = new FetchedPages({ read } as DiskFile, locationOf, 0, { now: () => 0 });
   const crowd = Array.from({ length: 8 }, (_, at) => pages.fetch([10 + 20 * at], PAGES));
   const get = pages.fetch([LARGE], PAGES).then(() => pages.has(LARGE));
   await Promise.all([...crowd, urgently(() => pages.fetch([LARGE], PAGES, true))]);

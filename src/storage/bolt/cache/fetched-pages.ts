@@ -20,7 +20,7 @@ import { mebibytes } from "../../../base/units.ts";
 import { OVERFLOW_AT } from "../format/format.ts";
 import type { TreePage } from "../format/page.ts";
 import { isInUrgentWork, isNonBlocking, PageMiss } from "../page-miss.ts";
-import type { PageOrigin } from "../format/parse-page.ts";
+import type { PageLocation } from "../format/parse-page.ts";
 import { ReadQueue } from "./read-queue.ts";
 import { fetchWholePage, readWholePage } from "./whole-page.ts";
 
@@ -67,7 +67,7 @@ interface PageFetch {
 
 export class FetchedPages {
   readonly #file: DiskFile;
-  readonly #originOf: (id: number) => PageOrigin;
+  readonly #locationOf: (id: number) => PageLocation;
   readonly #clock: Pick<Clock, "now">;
 
   /** The fetches that are queued, running or finished, by page id, oldest first. */
@@ -103,12 +103,12 @@ export class FetchedPages {
   /** @param cacheBytes the size of the page cache, from which the limit for fetched pages follows */
   constructor(
     file: DiskFile,
-    originOf: (id: number) => PageOrigin,
+    locationOf: (id: number) => PageLocation,
     cacheBytes: number,
     clock: Pick<Clock, "now">,
   ) {
     this.#file = file;
-    this.#originOf = originOf;
+    this.#locationOf = locationOf;
     this.#keptBytesMax = Math.min(Math.max(cacheBytes / 4, KEPT_BYTES_MIN), KEPT_BYTES_MAX);
     this.#clock = clock;
   }
@@ -148,9 +148,9 @@ export class FetchedPages {
    * Like `readWholePage`. Returns undefined if a non-blocking read would have to wait for the disk,
    * and the caller then calls `throwMiss`.
    */
-  read(origin: PageOrigin, highWater: number, scratch?: Uint8Array): Uint8Array | undefined {
+  read(location: PageLocation, highWater: number, scratch?: Uint8Array): Uint8Array | undefined {
     try {
-      return readWholePage(this.#abortingFile, origin, highWater, scratch);
+      return readWholePage(this.#abortingFile, location, highWater, scratch);
     } catch (error) {
       if (error !== NOT_CACHED) throw error;
       if (!this.isCold) this.#coldUntil = this.#clock.now() + COLD_MS;
@@ -310,14 +310,14 @@ export class FetchedPages {
   }
 
   #readSinglePage(id: number, highWater: number): Promise<FetchResult> {
-    return fetchWholePage(this.#file, this.#originOf(id), highWater).catch((error: unknown) => ({
+    return fetchWholePage(this.#file, this.#locationOf(id), highWater).catch((error: unknown) => ({
       error,
     }));
   }
 
   /** Reads a batch with one read. The result has undefined for each page that reaches past it. */
   async #readBatch(ids: readonly number[], highWater: number): Promise<(Uint8Array | undefined)[]> {
-    const { id: firstId, offset, pageSize } = this.#originOf(ids[0]!);
+    const { id: firstId, offset, pageSize } = this.#locationOf(ids[0]!);
     const endId = Math.min(ids.at(-1)! + TAIL_PAGES, highWater);
     const bytes = new Uint8Array((endId - firstId) * pageSize);
     const readBytes = await this.#file.read(bytes, offset);

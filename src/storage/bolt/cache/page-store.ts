@@ -29,7 +29,7 @@ import type { KeyPositionCache } from "../key-position-cache.ts";
 import { KnownDamage } from "../known-damage.ts";
 import { compareKeysAt, type Page, type TreePage } from "../format/page.ts";
 import { PageCache } from "./page-cache.ts";
-import { originOf, pageError, parsePage, type PageOrigin } from "../format/parse-page.ts";
+import { locationOf, pageError, parsePage, type PageLocation } from "../format/parse-page.ts";
 import { ReadAhead } from "./read-ahead.ts";
 
 /**
@@ -94,7 +94,7 @@ export class PageStore {
     this.pageSize = pageSize;
     this.highWater = highWater;
     this.#cache = new PageCache(pageSize, cacheBytes);
-    this.#fetched = new FetchedPages(file, (id) => this.#origin(id), cacheBytes, clock);
+    this.#fetched = new FetchedPages(file, (id) => this.#location(id), cacheBytes, clock);
     this.#uncachedReadAhead = new ReadAhead(this.#fetched, pageSize, "new buffers");
     this.#borrowedReadAhead = new ReadAhead(this.#fetched, pageSize, "one buffer");
     this.#scratch = new Uint8Array(pageSize);
@@ -301,11 +301,11 @@ export class PageStore {
   /** Reads a single page, without read-ahead. A branch is always added to the cache. */
   #load(id: number, cachesLeaf: boolean): TreePage {
     try {
-      const origin = this.#checkedOrigin(id);
-      const bytes = this.#fetched.get(id) ?? this.#fetched.read(origin, this.highWater);
+      const location = this.#checkedLocation(id);
+      const bytes = this.#fetched.get(id) ?? this.#fetched.read(location, this.highWater);
       if (bytes === undefined) this.#throwMiss(id);
       this.#missCount++;
-      const page = parsePage(origin, bytes, this.highWater);
+      const page = parsePage(location, bytes, this.highWater);
       if (cachesLeaf || !page.leaf) this.#cache.put(id, page);
       return page;
     } catch (error) {
@@ -315,13 +315,13 @@ export class PageStore {
 
   #readUncached(id: number, parent: TreePage, index: number): TreePage {
     try {
-      const origin = this.#checkedOrigin(id);
+      const location = this.#checkedLocation(id);
       const bytes =
         this.#fetched.get(id) ??
-        this.#uncachedReadAhead.pageAt(origin, this.highWater) ??
-        this.#fetched.read(origin, this.highWater);
+        this.#uncachedReadAhead.pageAt(location, this.highWater) ??
+        this.#fetched.read(location, this.highWater);
       if (bytes === undefined) this.#throwMiss(id, parent, index);
-      const page = parsePage(origin, bytes, this.highWater);
+      const page = parsePage(location, bytes, this.highWater);
       this.#missCount++;
       this.#uncachedReadAhead.noteRead(page);
       return page;
@@ -332,13 +332,13 @@ export class PageStore {
 
   #readBorrowed(id: number, parent: TreePage, index: number): TreePage {
     try {
-      const origin = this.#checkedOrigin(id);
+      const location = this.#checkedLocation(id);
       const bytes =
         this.#fetched.get(id) ??
-        this.#borrowedReadAhead.pageAt(origin, this.highWater) ??
-        this.#readIntoScratch(origin);
+        this.#borrowedReadAhead.pageAt(location, this.highWater) ??
+        this.#readIntoScratch(location);
       if (bytes === undefined) this.#throwMiss(id, parent, index);
-      const page = parsePage(origin, bytes, this.highWater);
+      const page = parsePage(location, bytes, this.highWater);
       this.#missCount++;
       this.#borrowedReadAhead.noteRead(page);
       if (page.leaf) return page;
@@ -356,9 +356,9 @@ export class PageStore {
    * Reads a page into the scratch buffer; undefined for a miss. A page that does not fit gets a new
    * buffer, which then becomes the scratch buffer.
    */
-  #readIntoScratch(origin: PageOrigin): Uint8Array | undefined {
+  #readIntoScratch(location: PageLocation): Uint8Array | undefined {
     const scratch = this.#largeScratch?.deref() ?? this.#scratch;
-    const bytes = this.#fetched.read(origin, this.highWater, scratch);
+    const bytes = this.#fetched.read(location, this.highWater, scratch);
     if (bytes === undefined || bytes.length <= scratch.length) return bytes;
     if (bytes.length <= SCRATCH_BYTES_MAX) this.#scratch = bytes;
     else this.#largeScratch = new WeakRef(bytes);
@@ -400,26 +400,26 @@ export class PageStore {
 
   #failRange(id: number, clause: string): never {
     const detail = `${clause} given by the branch above`;
-    this.failRead(pageError(this.#origin(id), "BOLT_PAGE_ORDER", 0, detail));
+    this.failRead(pageError(this.#location(id), "BOLT_PAGE_ORDER", 0, detail));
   }
 
   /**
    * Returns the position of a page for reads and errors, after checking that the page is in the
    * file and is not free.
    */
-  #checkedOrigin(id: number): PageOrigin {
-    const origin = this.#origin(id);
+  #checkedLocation(id: number): PageLocation {
+    const location = this.#location(id);
     if (id < FIRST_DATA_PAGE || id >= this.highWater) {
       const detail = `a pointer to page ${id}, pages are [2, ${this.highWater})`;
       throw new BoltError("BOLT_PAGE_BOUNDS", { path: this.path, page: id }, detail);
     }
     if (this.isFree(id)) {
-      throw pageError(origin, "BOLT_PAGE_SHARED", 0, "the page is in use and in the free list");
+      throw pageError(location, "BOLT_PAGE_SHARED", 0, "the page is in use and in the free list");
     }
-    return origin;
+    return location;
   }
 
-  #origin(id: number): PageOrigin {
-    return originOf(this.path, this, id);
+  #location(id: number): PageLocation {
+    return locationOf(this.path, this, id);
   }
 }

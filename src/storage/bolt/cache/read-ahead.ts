@@ -9,7 +9,7 @@ import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Page } from "../format/page.ts";
-import { parseHeader, type PageOrigin } from "../format/parse-page.ts";
+import { parseHeader, type PageLocation } from "../format/parse-page.ts";
 
 /** The number of pages that are read at once during a traversal. */
 const AHEAD_PAGES = 64;
@@ -51,8 +51,8 @@ export class ReadAhead {
    * Returns the bytes of a page and its overflow pages. Returns undefined if reading ahead would
    * save no system call, or cannot get the whole page. The caller then reads the page on its own.
    */
-  pageAt(origin: PageOrigin, highWater: number): Uint8Array | undefined {
-    const { id } = origin;
+  pageAt(location: PageLocation, highWater: number): Uint8Array | undefined {
+    const { id } = location;
     const pagesToRead = this.#pagesToRead(id);
     const isBuffered = id >= this.#firstId && id < this.#endId;
     if (!isBuffered) {
@@ -61,12 +61,12 @@ export class ReadAhead {
     }
 
     // If the end of the buffer cuts the page off, fill the buffer again from this page on.
-    let pageCount = this.#pageCountOf(origin, highWater);
+    let pageCount = this.#pageCountOf(location, highWater);
     const isCutOff = id + pageCount > this.#endId;
     const mayFitAfterRefill = id > this.#firstId && pageCount <= AHEAD_PAGES;
     if (isCutOff && mayFitAfterRefill) {
       const isFilled = this.#fillBuffer(id, Math.max(pagesToRead, pageCount), highWater);
-      if (isFilled) pageCount = this.#pageCountOf(origin, highWater);
+      if (isFilled) pageCount = this.#pageCountOf(location, highWater);
     }
     if (id + pageCount > this.#endId) return undefined;
 
@@ -104,9 +104,9 @@ export class ReadAhead {
   }
 
   /** Returns the number of pages that a page takes. Its header must be in the buffer. */
-  #pageCountOf(origin: PageOrigin, highWater: number): number {
-    const start = (origin.id - this.#firstId) * this.#pageSize;
-    return parseHeader(origin, this.#buffer.subarray(start, start + this.#pageSize), highWater)
+  #pageCountOf(location: PageLocation, highWater: number): number {
+    const start = (location.id - this.#firstId) * this.#pageSize;
+    return parseHeader(location, this.#buffer.subarray(start, start + this.#pageSize), highWater)
       .pageCount;
   }
 

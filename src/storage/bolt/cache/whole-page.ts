@@ -4,7 +4,7 @@
  * trusted; the rest of the page is left to `parsePage`.
  */
 import type { DiskFile } from "../../../base/platform/disk.ts";
-import { pageError, parseHeader, type PageOrigin } from "../format/parse-page.ts";
+import { pageError, parseHeader, type PageLocation } from "../format/parse-page.ts";
 
 /**
  * Reads a whole page synchronously.
@@ -13,21 +13,21 @@ import { pageError, parseHeader, type PageOrigin } from "../format/parse-page.ts
  */
 export function readWholePage(
   file: Pick<DiskFile, "readNow">,
-  origin: PageOrigin,
+  location: PageLocation,
   highWater: number,
   scratch?: Uint8Array,
 ): Uint8Array {
-  const { pageSize, offset } = origin;
+  const { pageSize, offset } = location;
   const firstPage =
     scratch === undefined ? new Uint8Array(pageSize) : scratch.subarray(0, pageSize);
   const firstCount = file.readNow(firstPage, offset);
-  checkReadCount(origin, 0, pageSize, firstCount);
+  checkReadCount(location, 0, pageSize, firstCount);
 
-  const whole = extendForOverflow(origin, firstPage, highWater, scratch);
+  const whole = extendForOverflow(location, firstPage, highWater, scratch);
   const overflowBytes = whole.length - pageSize;
   if (overflowBytes > 0) {
     const overflowCount = file.readNow(whole.subarray(pageSize), offset + pageSize);
-    checkReadCount(origin, pageSize, overflowBytes, overflowCount);
+    checkReadCount(location, pageSize, overflowBytes, overflowCount);
   }
   return whole;
 }
@@ -35,19 +35,19 @@ export function readWholePage(
 /** Like `readWholePage`, but bytes that the system has not cached are read in the background. */
 export async function fetchWholePage(
   file: DiskFile,
-  origin: PageOrigin,
+  location: PageLocation,
   highWater: number,
 ): Promise<Uint8Array> {
-  const { pageSize, offset } = origin;
+  const { pageSize, offset } = location;
   const firstPage = new Uint8Array(pageSize);
   const firstCount = await readSoon(file, firstPage, offset);
-  checkReadCount(origin, 0, pageSize, firstCount);
+  checkReadCount(location, 0, pageSize, firstCount);
 
-  const whole = extendForOverflow(origin, firstPage, highWater, undefined);
+  const whole = extendForOverflow(location, firstPage, highWater, undefined);
   const overflowBytes = whole.length - pageSize;
   if (overflowBytes > 0) {
     const overflowCount = await readSoon(file, whole.subarray(pageSize), offset + pageSize);
-    checkReadCount(origin, pageSize, overflowBytes, overflowCount);
+    checkReadCount(location, pageSize, overflowBytes, overflowCount);
   }
   return whole;
 }
@@ -65,12 +65,12 @@ export function readSoon(
 
 /** Returns a buffer that begins with the bytes of `firstPage`, and has space for its overflow pages. */
 function extendForOverflow(
-  origin: PageOrigin,
+  location: PageLocation,
   firstPage: Uint8Array,
   highWater: number,
   scratch: Uint8Array | undefined,
 ): Uint8Array {
-  const size = parseHeader(origin, firstPage, highWater).pageCount * origin.pageSize;
+  const size = parseHeader(location, firstPage, highWater).pageCount * location.pageSize;
   if (size === firstPage.length) return firstPage;
   if (scratch !== undefined && scratch.length >= size) return scratch.subarray(0, size);
   const whole = new Uint8Array(size);
@@ -79,10 +79,10 @@ function extendForOverflow(
 }
 
 /** Checks that a read from the offset `at` of a page has returned all its bytes. */
-function checkReadCount(origin: PageOrigin, at: number, expected: number, count: number): void {
+function checkReadCount(location: PageLocation, at: number, expected: number, count: number): void {
   if (count >= expected) return;
   throw pageError(
-    origin,
+    location,
     "BOLT_TRUNCATED",
     at,
     `${expected} bytes expected, the file has only ${count}`,

@@ -26,10 +26,10 @@ import {
   checkKeyRange,
   checkPageDepth,
   checkPageId,
-  originOf,
+  locationOf,
   pageError,
   parsePage,
-  type PageOrigin,
+  type PageLocation,
 } from "../format/parse-page.ts";
 import { ReadAhead } from "../cache/read-ahead.ts";
 import { checksumOf, maybeWrongSum } from "../format/tree-sum.ts";
@@ -132,7 +132,7 @@ class FileCheck {
     this.#usedPages = new PageSet(source.meta.highWater);
     // The check has no page cache, so it passes the size 0. The pages that are read in the
     // background then get the smallest memory limit.
-    this.#fetched = new FetchedPages(source.file, (id) => this.#origin(id), 0, source.clock);
+    this.#fetched = new FetchedPages(source.file, (id) => this.#location(id), 0, source.clock);
     this.#readAhead = new ReadAhead(this.#fetched, source.meta.pageSize, "one buffer");
     this.#scratch = new Uint8Array(SCRATCH_PAGES * source.meta.pageSize);
     this.#sliceStartedAt = source.clock.now();
@@ -256,19 +256,19 @@ class FileCheck {
     index?: number,
   ): TreePage | undefined {
     if (this.#errors.length >= PROBLEMS_MAX) return undefined;
-    const origin = this.#origin(id);
+    const location = this.#location(id);
     const checkedPage = this.#recordingErrors(() => {
-      checkPageDepth(origin, depth);
-      const page = this.#readPage(origin, parent, index);
-      checkKeyRange(origin, page, low, high);
+      checkPageDepth(location, depth);
+      const page = this.#readPage(location, parent, index);
+      checkKeyRange(location, page, low, high);
       // The root bucket has only buckets. A leaf with an ordinary key belongs to some other bucket.
       const isLeafOfRootBucket = figures.path.length === 0 && page.leaf;
       if (isLeafOfRootBucket && page.count > 0 && !page.isBucketAt(0)) {
-        throw pageError(origin, "BOLT_PAGE_TYPE", 0, NO_LIST_OF_BUCKETS);
+        throw pageError(location, "BOLT_PAGE_TYPE", 0, NO_LIST_OF_BUCKETS);
       }
       return page;
     });
-    if (checkedPage !== undefined) countPage(figures, checkedPage, depth, origin.pageSize);
+    if (checkedPage !== undefined) countPage(figures, checkedPage, depth, location.pageSize);
     return checkedPage;
   }
 
@@ -276,30 +276,32 @@ class FileCheck {
    * Reads and parses one page, marks it as used, and adds it to the tree sum. A plain leaf is
    * borrowed, and is valid only until the next call.
    */
-  #readPage(origin: PageOrigin, parent?: TreePage, index?: number): TreePage {
+  #readPage(location: PageLocation, parent?: TreePage, index?: number): TreePage {
     const { highWater } = this.#source.meta;
-    checkPageId(origin, highWater);
-    if (this.#usedPages.has(origin.id)) throw pageError(origin, "BOLT_PAGE_SHARED", 0, USED_TWICE);
+    checkPageId(location, highWater);
+    if (this.#usedPages.has(location.id)) {
+      throw pageError(location, "BOLT_PAGE_SHARED", 0, USED_TWICE);
+    }
 
     const bytes =
-      this.#fetched.get(origin.id) ??
-      this.#readAhead.pageAt(origin, highWater) ??
-      this.#fetched.read(origin, highWater, this.#scratch);
-    if (bytes === undefined) return this.#fetched.throwMiss(origin.id, highWater, parent, index);
-    const page = parsePage(origin, bytes, highWater);
+      this.#fetched.get(location.id) ??
+      this.#readAhead.pageAt(location, highWater) ??
+      this.#fetched.read(location, highWater, this.#scratch);
+    if (bytes === undefined) return this.#fetched.throwMiss(location.id, highWater, parent, index);
+    const page = parsePage(location, bytes, highWater);
     this.#readAhead.noteRead(page);
 
-    this.#markUsed(origin, page.pageCount, USED_TWICE);
+    this.#markUsed(location, page.pageCount, USED_TWICE);
     this.#readPageCount += page.pageCount;
     this.#treeSum = (this.#treeSum + checksumOf(bytes, page.id)) | 0;
     return isPlainLeaf(page) ? page : page.copy();
   }
 
   /** Marks a page and its overflow pages as used. Throws with `detail` if any is used already. */
-  #markUsed(origin: PageOrigin, pageCount: number, detail: string): void {
-    for (let id = origin.id; id < origin.id + pageCount; id++) {
+  #markUsed(location: PageLocation, pageCount: number, detail: string): void {
+    for (let id = location.id; id < location.id + pageCount; id++) {
       const wasUnused = this.#usedPages.add(id);
-      if (!wasUnused) throw pageError({ ...origin, id }, "BOLT_PAGE_SHARED", 0, detail);
+      if (!wasUnused) throw pageError({ ...location, id }, "BOLT_PAGE_SHARED", 0, detail);
     }
   }
 
@@ -310,16 +312,16 @@ class FileCheck {
   async #readFreeList(): Promise<PageSet | undefined> {
     const { meta, file } = this.#source;
     if (meta.freeList === undefined) return undefined;
-    const origin = this.#origin(meta.freeList);
+    const location = this.#location(meta.freeList);
     if (this.#isSliceOver()) await this.#yield();
 
-    const result = await fetchWholePage(file, origin, meta.highWater).catch((error: unknown) => ({
+    const result = await fetchWholePage(file, location, meta.highWater).catch((error: unknown) => ({
       error,
     }));
     return this.#recordingErrors(() => {
       if (!(result instanceof Uint8Array)) throw result.error;
-      const { set, pageCount } = parseFreeListPage(result, origin, meta.highWater);
-      this.#markUsed(origin, pageCount, "the free list overlaps a page in use");
+      const { set, pageCount } = parseFreeListPage(result, location, meta.highWater);
+      this.#markUsed(location, pageCount, "the free list overlaps a page in use");
       return set;
     });
   }
@@ -331,10 +333,10 @@ class FileCheck {
       const isFree = free.has(id);
       if (isUsed && isFree) {
         const detail = "the page is in use and in the free list";
-        this.#errors.push(pageError(this.#origin(id), "BOLT_PAGE_SHARED", 0, detail));
+        this.#errors.push(pageError(this.#location(id), "BOLT_PAGE_SHARED", 0, detail));
       } else if (!isUsed && !isFree) {
         const detail = "the page is neither in use nor free";
-        this.#errors.push(pageError(this.#origin(id), "BOLT_PAGE_LOST", 0, detail));
+        this.#errors.push(pageError(this.#location(id), "BOLT_PAGE_LOST", 0, detail));
       }
     }
   }
@@ -350,8 +352,8 @@ class FileCheck {
     }
   }
 
-  #origin(id: number): PageOrigin {
-    return originOf(this.#source.path, this.#source.meta, id);
+  #location(id: number): PageLocation {
+    return locationOf(this.#source.path, this.#source.meta, id);
   }
 
   #isSliceOver(): boolean {

@@ -15,7 +15,7 @@ import type { DiskFile } from "../../../base/platform/disk.ts";
 import { BoltError } from "../errors.ts";
 import { decodeMeta, META_END, readBucketHeader, type Meta } from "../format/format.ts";
 import { branchIndex, type TreePage } from "../format/page.ts";
-import { checkKeyRange, checkPageDepth, originOf, parsePage } from "../format/parse-page.ts";
+import { checkKeyRange, checkPageDepth, locationOf, parsePage } from "../format/parse-page.ts";
 import { fetchWholePage } from "../cache/whole-page.ts";
 
 /** The file, and its durable state. That state must stay readable during a step. */
@@ -166,11 +166,11 @@ class CheckingReader {
     high: Uint8Array | undefined,
   ): Promise<TreePage> {
     const { file, meta } = this.#source;
-    const origin = originOf(file.path, meta, id);
-    checkPageDepth(origin, depth);
-    const bytes = await fetchWholePage(file, origin, meta.highWater);
-    const page = parsePage(origin, bytes, meta.highWater);
-    checkKeyRange(origin, page, low, high);
+    const location = locationOf(file.path, meta, id);
+    checkPageDepth(location, depth);
+    const bytes = await fetchWholePage(file, location, meta.highWater);
+    const page = parsePage(location, bytes, meta.highWater);
+    checkKeyRange(location, page, low, high);
     this.readBytes += page.pageCount * meta.pageSize;
     return page;
   }

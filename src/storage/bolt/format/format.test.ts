@@ -38,7 +38,7 @@ function pageOf(name: string, sealed: boolean): Uint8Array {
   return page;
 }
 
-const origin = (id: number): { path: string; pageSize: number; id: number; offset: number } => ({
+const location = (id: number): { path: string; pageSize: number; id: number; offset: number } => ({
   path: "db",
   pageSize: PAGE_BYTES,
   id,
@@ -66,7 +66,7 @@ test("the meta page in docs/internals/formats/bolt.md is decoded as documented, 
 test("the leaf page in docs/internals/formats/bolt.md is decoded as documented, and its seal is valid", () => {
   const bytes = pageOf("leaf", true);
   assert.equal(readSeal(bytes, 4), "whole");
-  const leaf = parsePage(origin(4), bytes, 6);
+  const leaf = parsePage(location(4), bytes, 6);
   assert.deepEqual(leaf.keyAt(0), bytesOf("meta"));
   assert.ok(leaf.isBucketAt(0));
   const pages = {
@@ -90,7 +90,7 @@ test("the leaf page in docs/internals/formats/bolt.md is decoded as documented, 
 
 test("the free list in docs/internals/formats/bolt.md is decoded as documented, and encoded to the same bytes", () => {
   const bytes = pageOf("free list", false);
-  const set = parseFreeList(origin(5), bytes, 2, 6);
+  const set = parseFreeList(location(5), bytes, 2, 6);
   assert.deepEqual([...set], [2, 3]);
   const page = new Uint8Array(PAGE_BYTES);
   encodeFreeList(page, 5, 1, set);
@@ -112,8 +112,8 @@ test("every flipped bit of a sealed page is rejected, or is not used", () => {
     const flipped = page.slice();
     flipped[bit >>> 3]! ^= 1 << (bit & 7);
     const inMark = bit >= (PAGE_BYTES - 8) * 8 && bit < (PAGE_BYTES - 4) * 8;
-    if (inMark) assert.equal(parsePage(origin(4), flipped, 6).count, 1);
-    else assert.throws(() => parsePage(origin(4), flipped, 6), /BOLT_/, `bit ${bit}`);
+    if (inMark) assert.equal(parsePage(location(4), flipped, 6).count, 1);
+    else assert.throws(() => parsePage(location(4), flipped, 6), /BOLT_/, `bit ${bit}`);
   }
 });
 

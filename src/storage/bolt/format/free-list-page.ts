@@ -18,7 +18,7 @@ import {
   writePageHeader,
 } from "./format.ts";
 import { PAGE_ID_BYTES, PageSet } from "./page-set.ts";
-import { checkSeal, pageError, parseHeader, type PageOrigin } from "./parse-page.ts";
+import { checkSeal, pageError, parseHeader, type PageLocation } from "./parse-page.ts";
 
 /**
  * Encodes a free list as the page `id`, like bbolt's `freelist.write`. `bytes` must be zeroed, and
@@ -49,20 +49,20 @@ export function encodeFreeList(
  */
 export function parseFreeListPage(
   bytes: Uint8Array,
-  origin: PageOrigin,
+  location: PageLocation,
   highWater: number,
 ): { readonly set: PageSet; readonly pageCount: number } {
-  const { kind, count, pageCount } = parseHeader(origin, bytes, highWater);
+  const { kind, count, pageCount } = parseHeader(location, bytes, highWater);
   if (kind !== PageKind.freeList) {
     throw pageError(
-      origin,
+      location,
       "BOLT_PAGE_TYPE",
       KIND_AT,
       `a ${describeKind(kind)} page instead of a free list`,
     );
   }
-  checkSeal(origin, bytes);
-  return { set: parseFreeList(origin, bytes, count, highWater), pageCount };
+  checkSeal(location, bytes);
+  return { set: parseFreeList(location, bytes, count, highWater), pageCount };
 }
 
 /**
@@ -70,7 +70,7 @@ export function parseFreeListPage(
  * file, and must be listed only once.
  */
 export function parseFreeList(
-  origin: PageOrigin,
+  location: PageLocation,
   bytes: Uint8Array,
   headerCount: number,
   highWater: number,
@@ -80,7 +80,7 @@ export function parseFreeList(
   const firstIdAt = hasLongCount ? PAGE_HEADER_BYTES + PAGE_ID_BYTES : PAGE_HEADER_BYTES;
   if (firstIdAt + idCount * PAGE_ID_BYTES > bytes.length) {
     throw pageError(
-      origin,
+      location,
       "BOLT_FREE_LIST",
       COUNT_AT,
       `a free list of ${idCount} ids in ${bytes.length} bytes`,
@@ -92,10 +92,15 @@ export function parseFreeList(
     const at = firstIdAt + index * PAGE_ID_BYTES;
     const id = readUint64LE(bytes, at);
     if (id < FIRST_DATA_PAGE || id >= highWater) {
-      throw pageError(origin, "BOLT_FREE_LIST", at, `free page ${id}, pages are [2, ${highWater})`);
+      throw pageError(
+        location,
+        "BOLT_FREE_LIST",
+        at,
+        `free page ${id}, pages are [2, ${highWater})`,
+      );
     }
     const isNew = ids.add(id);
-    if (!isNew) throw pageError(origin, "BOLT_FREE_LIST", at, `page ${id} is listed twice`);
+    if (!isNew) throw pageError(location, "BOLT_FREE_LIST", at, `page ${id} is listed twice`);
   }
   return ids;
 }

@@ -36,7 +36,7 @@ import {
 import { compareByteRanges, Page, type TreePage } from "./page.ts";
 
 /** Where a page was read. The checks compare the page with it, and errors name it. */
-export interface PageOrigin {
+export interface PageLocation {
   readonly path: string;
   readonly pageSize: number;
   readonly id: number;
@@ -57,23 +57,23 @@ export interface PageHeader {
   readonly pageCount: number;
 }
 
-/** Returns the origin of the page with this id, in the file at `path`. */
-export function originOf(
+/** Returns the location of the page with this id, in the file at `path`. */
+export function locationOf(
   path: string,
   { pageSize, isAllSealed }: Pick<Meta, "pageSize" | "isAllSealed">,
   id: number,
-): PageOrigin {
+): PageLocation {
   return { path, pageSize, id, offset: id * pageSize, isAllSealed };
 }
 
 /** Creates the error for corruption at the offset `at` of a page. */
 export function pageError(
-  origin: PageOrigin,
+  location: PageLocation,
   code: BoltErrorCode,
   at: number,
   detail: string,
 ): BoltError {
-  const { path, id, offset, inlineIn } = origin;
+  const { path, id, offset, inlineIn } = location;
   if (inlineIn !== undefined) {
     return new BoltError(
       code,
@@ -91,46 +91,50 @@ export function pageError(
  * @param highWater the number of pages in the file. The id of every child must be below it
  * @throws BoltError for corruption
  */
-export function parsePage(origin: PageOrigin, bytes: Uint8Array, highWater: number): Page {
-  const { kind, count, pageCount } = parseHeader(origin, bytes, highWater);
+export function parsePage(location: PageLocation, bytes: Uint8Array, highWater: number): Page {
+  const { kind, count, pageCount } = parseHeader(location, bytes, highWater);
   if (kind !== PageKind.branch && kind !== PageKind.leaf) {
     const detail = `a ${describeKind(kind)} page instead of a branch or leaf`;
-    throw pageError(origin, "BOLT_PAGE_TYPE", KIND_AT, detail);
+    throw pageError(location, "BOLT_PAGE_TYPE", KIND_AT, detail);
   }
 
   // An inline leaf has no seal: that of its parent's page covers it.
-  const isSealed = origin.inlineIn === undefined ? checkSeal(origin, bytes) : false;
+  const isSealed = location.inlineIn === undefined ? checkSeal(location, bytes) : false;
 
   if (kind === PageKind.branch && count === 0) {
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", COUNT_AT, "a branch without children");
+    throw pageError(location, "BOLT_PAGE_BOUNDS", COUNT_AT, "a branch without children");
   }
-  const usedBytes = checkElements(origin, bytes, kind === PageKind.leaf, count);
+  const usedBytes = checkElements(location, bytes, kind === PageKind.leaf, count);
   // A count that corruption has turned into 0 must not pass for an empty leaf.
   const paddingEnd = isSealed ? bytes.length - SEAL_BYTES : bytes.length;
   if (count === 0 && !isAllZero(bytes, usedBytes, paddingEnd)) {
     const detail = "a page without elements that is not empty after its header";
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", COUNT_AT, detail);
+    throw pageError(location, "BOLT_PAGE_BOUNDS", COUNT_AT, detail);
   }
-  checkPageCount(origin, pageCount, usedBytes, bytes);
+  checkPageCount(location, pageCount, usedBytes, bytes);
 
   // The accessors of `Page` are safe from here on.
-  const page = new Page(bytes, origin.id, pageCount);
-  checkKeyOrder(origin, page);
-  if (!page.leaf) checkChildren(origin, page, highWater);
+  const page = new Page(bytes, location.id, pageCount);
+  checkKeyOrder(location, page);
+  if (!page.leaf) checkChildren(location, page, highWater);
   return page;
 }
 
 /** Decodes the header of any page. Checks that it has the right id, and ends within the file. */
-export function parseHeader(origin: PageOrigin, bytes: Uint8Array, highWater: number): PageHeader {
+export function parseHeader(
+  location: PageLocation,
+  bytes: Uint8Array,
+  highWater: number,
+): PageHeader {
   const id = readUint64LE(bytes, 0);
-  if (id !== origin.id) throw pageError(origin, "BOLT_PAGE_ID", 0, `the page has the id ${id}`);
+  if (id !== location.id) throw pageError(location, "BOLT_PAGE_ID", 0, `the page has the id ${id}`);
   const kind = readUint16LE(bytes, KIND_AT);
   const pageCount = readUint32LE(bytes, OVERFLOW_AT) + 1;
   // This rejects only a page whose overflow pages reach past the end. The range of the page's own
   // id is left to the caller (see `checkPageId`).
-  if (origin.id + pageCount > Math.max(highWater, origin.id + 1)) {
+  if (location.id + pageCount > Math.max(highWater, location.id + 1)) {
     const detail = `it takes ${pageCount} pages, the file has [0, ${highWater})`;
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", OVERFLOW_AT, detail);
+    throw pageError(location, "BOLT_PAGE_BOUNDS", OVERFLOW_AT, detail);
   }
   return { kind, count: readUint16LE(bytes, COUNT_AT), pageCount };
 }
@@ -140,15 +144,15 @@ export function parseHeader(origin: PageOrigin, bytes: Uint8Array, highWater: nu
  *
  * @throws BoltError `BOLT_CHECKSUM` if the seal is broken, or is missing where it is required
  */
-export function checkSeal(origin: PageOrigin, bytes: Uint8Array): boolean {
-  const seal = readSeal(bytes, origin.id);
+export function checkSeal(location: PageLocation, bytes: Uint8Array): boolean {
+  const seal = readSeal(bytes, location.id);
   if (seal === "broken") {
     const detail = "the page's bytes have changed since they were written";
-    throw pageError(origin, "BOLT_CHECKSUM", 0, detail);
+    throw pageError(location, "BOLT_CHECKSUM", 0, detail);
   }
-  if (seal === "none" && origin.isAllSealed === true) {
+  if (seal === "none" && location.isAllSealed === true) {
     const detail = "the end of the page is lost, with its checksum";
-    throw pageError(origin, "BOLT_CHECKSUM", bytes.length - SEAL_BYTES, detail);
+    throw pageError(location, "BOLT_CHECKSUM", bytes.length - SEAL_BYTES, detail);
   }
   return seal === "whole";
 }
@@ -161,42 +165,42 @@ export function checkSeal(origin: PageOrigin, bytes: Uint8Array): boolean {
  * @throws BoltError `BOLT_PAGE_ORDER`
  */
 export function checkKeyRange(
-  origin: PageOrigin,
+  location: PageLocation,
   page: TreePage,
   low: Uint8Array | undefined,
   high: Uint8Array | undefined,
 ): void {
   if (low === undefined) return;
   if (page.count === 0) {
-    throw pageError(origin, "BOLT_PAGE_ORDER", COUNT_AT, "an empty page below a branch");
+    throw pageError(location, "BOLT_PAGE_ORDER", COUNT_AT, "an empty page below a branch");
   }
   if (compareBytes(page.keyAt(0), low) < 0) {
     const detail = "its first key is less than its key in the branch above";
-    throw pageError(origin, "BOLT_PAGE_ORDER", 0, detail);
+    throw pageError(location, "BOLT_PAGE_ORDER", 0, detail);
   }
   if (high !== undefined && compareBytes(page.keyAt(page.count - 1), high) >= 0) {
     const detail = "its last key is not less than the next key in the branches above";
-    throw pageError(origin, "BOLT_PAGE_ORDER", 0, detail);
+    throw pageError(location, "BOLT_PAGE_ORDER", 0, detail);
   }
 }
 
 /** Checks that a pointer leads neither to a meta page nor past the end of the file. */
-export function checkPageId(origin: PageOrigin, highWater: number): void {
-  if (origin.id < FIRST_DATA_PAGE || origin.id >= highWater) {
+export function checkPageId(location: PageLocation, highWater: number): void {
+  if (location.id < FIRST_DATA_PAGE || location.id >= highWater) {
     const detail = `a pointer outside the file's pages [2, ${highWater})`;
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", 0, detail);
+    throw pageError(location, "BOLT_PAGE_BOUNDS", 0, detail);
   }
 }
 
 /** Checks that a page is not so deep in its tree that the tree must contain a cycle. */
-export function checkPageDepth(origin: PageOrigin, depth: number): void {
+export function checkPageDepth(location: PageLocation, depth: number): void {
   if (depth < DEPTH_MAX) return;
-  throw pageError(origin, "BOLT_PAGE_ORDER", 0, `the tree is deeper than ${DEPTH_MAX} levels`);
+  throw pageError(location, "BOLT_PAGE_ORDER", 0, `the tree is deeper than ${DEPTH_MAX} levels`);
 }
 
 /** Checks the offsets and sizes in all elements. Returns the offset after the last key or value. */
 function checkElements(
-  origin: PageOrigin,
+  location: PageLocation,
   bytes: Uint8Array,
   isLeaf: boolean,
   count: number,
@@ -204,7 +208,7 @@ function checkElements(
   let usedBytes = PAGE_HEADER_BYTES + count * ELEMENT_BYTES;
   if (usedBytes > bytes.length) {
     const detail = `${count} elements do not fit into ${bytes.length} bytes`;
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", COUNT_AT, detail);
+    throw pageError(location, "BOLT_PAGE_BOUNDS", COUNT_AT, detail);
   }
 
   for (let index = 0; index < count; index++) {
@@ -213,30 +217,30 @@ function checkElements(
     const keyStart = element + readUint32LE(bytes, keyOffsetAt);
     if (keyStart !== usedBytes) {
       const detail = `element ${index} of ${count} has its bytes at ${keyStart} of the page, expected ${usedBytes}`;
-      throw pageError(origin, "BOLT_PAGE_BOUNDS", keyOffsetAt, detail);
+      throw pageError(location, "BOLT_PAGE_BOUNDS", keyOffsetAt, detail);
     }
 
     const keySizeAt = element + (isLeaf ? LEAF_KEY_SIZE_AT : BRANCH_KEY_SIZE_AT);
     const keySize = readUint32LE(bytes, keySizeAt);
     if (keySize === 0 || keySize > KEY_BYTES_MAX) {
       const detail = `element ${index} of ${count} has a key of ${keySize} bytes, not [1, ${KEY_BYTES_MAX}]`;
-      throw pageError(origin, "BOLT_PAGE_BOUNDS", keySizeAt, detail);
+      throw pageError(location, "BOLT_PAGE_BOUNDS", keySizeAt, detail);
     }
 
     const valueSize = isLeaf ? readUint32LE(bytes, element + LEAF_VALUE_SIZE_AT) : 0;
     usedBytes += keySize + valueSize;
     if (usedBytes > bytes.length) {
       const detail = `element ${index} of ${count} ends at byte ${usedBytes} of a page of ${bytes.length}`;
-      throw pageError(origin, "BOLT_PAGE_BOUNDS", keySizeAt, detail);
+      throw pageError(location, "BOLT_PAGE_BOUNDS", keySizeAt, detail);
     }
-    if (isLeaf) checkLeafFlags(origin, bytes, element, valueSize);
+    if (isLeaf) checkLeafFlags(location, bytes, element, valueSize);
   }
   return usedBytes;
 }
 
 /** Checks that a leaf's element is an ordinary value, or a bucket with a complete header. */
 function checkLeafFlags(
-  origin: PageOrigin,
+  location: PageLocation,
   bytes: Uint8Array,
   element: number,
   valueSize: number,
@@ -244,11 +248,11 @@ function checkLeafFlags(
   const flags = readUint32LE(bytes, element);
   if (flags !== 0 && flags !== BUCKET_FLAG) {
     const detail = `leaf element with flags 0x${flags.toString(16)}`;
-    throw pageError(origin, "BOLT_PAGE_TYPE", element, detail);
+    throw pageError(location, "BOLT_PAGE_TYPE", element, detail);
   }
   if (flags === BUCKET_FLAG && valueSize < BUCKET_HEADER_BYTES) {
     const detail = `a bucket's header of ${valueSize} bytes`;
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", element + LEAF_VALUE_SIZE_AT, detail);
+    throw pageError(location, "BOLT_PAGE_BOUNDS", element + LEAF_VALUE_SIZE_AT, detail);
   }
 }
 
@@ -257,28 +261,28 @@ function checkLeafFlags(
  * accepted, the unrelated pages after this page would be freed with it.
  */
 function checkPageCount(
-  origin: PageOrigin,
+  location: PageLocation,
   pageCount: number,
   usedBytes: number,
   bytes: Uint8Array,
 ): void {
   // An inline leaf is a part of a value, so it has no overflow pages, however large it is.
   const isWholeInlineLeaf =
-    origin.inlineIn !== undefined && pageCount === 1 && usedBytes === bytes.length;
+    location.inlineIn !== undefined && pageCount === 1 && usedBytes === bytes.length;
   if (isWholeInlineLeaf) return;
 
   // bbolt takes as many pages as the bytes need.
-  if (pageCount === Math.ceil(usedBytes / origin.pageSize)) return;
+  if (pageCount === Math.ceil(usedBytes / location.pageSize)) return;
   // Early writers of the format added a page when the bytes filled their pages exactly.
-  if (pageCount === Math.floor(usedBytes / origin.pageSize) + 1) return;
+  if (pageCount === Math.floor(usedBytes / location.pageSize) + 1) return;
   // Walnut also needs space for the seal.
-  if (pageCount === Math.ceil((usedBytes + SEAL_BYTES) / origin.pageSize)) return;
+  if (pageCount === Math.ceil((usedBytes + SEAL_BYTES) / location.pageSize)) return;
 
   const detail = `it takes ${pageCount} pages for ${usedBytes} bytes`;
-  throw pageError(origin, "BOLT_PAGE_BOUNDS", OVERFLOW_AT, detail);
+  throw pageError(location, "BOLT_PAGE_BOUNDS", OVERFLOW_AT, detail);
 }
 
-function checkKeyOrder(origin: PageOrigin, page: Page): void {
+function checkKeyOrder(location: PageLocation, page: Page): void {
   const { bytes } = page;
   let previousStart = 0;
   let previousSize = 0;
@@ -288,7 +292,7 @@ function checkKeyOrder(origin: PageOrigin, page: Page): void {
     // No key is empty, so the first key is always greater than the empty one before it.
     if (compareByteRanges(bytes, previousStart, previousSize, bytes, start, size) >= 0) {
       const detail = `key ${index} of ${page.count} is not greater than the previous one`;
-      throw pageError(origin, "BOLT_PAGE_ORDER", start, detail);
+      throw pageError(location, "BOLT_PAGE_ORDER", start, detail);
     }
     previousStart = start;
     previousSize = size;
@@ -296,20 +300,20 @@ function checkKeyOrder(origin: PageOrigin, page: Page): void {
 }
 
 /** Checks that the children of a branch are data pages, and differ from it and from each other. */
-function checkChildren(origin: PageOrigin, page: Page, highWater: number): void {
+function checkChildren(location: PageLocation, page: Page, highWater: number): void {
   const seenIds = new Set<number>();
   for (let index = 0; index < page.count; index++) {
     const child = page.childAt(index);
     const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES + BRANCH_CHILD_AT;
     if (child < FIRST_DATA_PAGE || child >= highWater) {
       const detail = `child ${index} is page ${child}, pages are [2, ${highWater})`;
-      throw pageError(origin, "BOLT_PAGE_BOUNDS", at, detail);
+      throw pageError(location, "BOLT_PAGE_BOUNDS", at, detail);
     }
-    if (child === origin.id) {
-      throw pageError(origin, "BOLT_PAGE_SHARED", at, `child ${index} is the page itself`);
+    if (child === location.id) {
+      throw pageError(location, "BOLT_PAGE_SHARED", at, `child ${index} is the page itself`);
     }
     if (seenIds.has(child)) {
-      throw pageError(origin, "BOLT_PAGE_SHARED", at, `page ${child} is a child twice`);
+      throw pageError(location, "BOLT_PAGE_SHARED", at, `page ${child} is a child twice`);
     }
     seenIds.add(child);
   }

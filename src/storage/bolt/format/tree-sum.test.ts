@@ -56,10 +56,15 @@ async function assertSum({ d }: Machine, meta: Meta, where: string) {
   assert.notEqual(meta.treeSum, undefined, where);
   assert.equal((await checkFile(source)).sum, meta.treeSum!.value, where);
   if (meta.freeList !== undefined) {
-    const origin = { path: PATH, pageSize: PAGE, id: meta.freeList, offset: meta.freeList * PAGE };
+    const location = {
+      path: PATH,
+      pageSize: PAGE,
+      id: meta.freeList,
+      offset: meta.freeList * PAGE,
+    };
     const { set, pageCount } = parseFreeListPage(
-      await fetchWholePage(file, origin, meta.highWater),
-      origin,
+      await fetchWholePage(file, location, meta.highWater),
+      location,
       meta.highWater,
     );
     assert.equal(

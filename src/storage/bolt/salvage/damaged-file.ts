@@ -32,10 +32,10 @@ import type { PageSet } from "../format/page-set.ts";
 import {
   checkKeyRange,
   checkPageId,
-  originOf,
+  locationOf,
   pageError,
   parsePage,
-  type PageOrigin,
+  type PageLocation,
 } from "../format/parse-page.ts";
 import { readWholePage } from "../cache/whole-page.ts";
 import {
@@ -124,11 +124,11 @@ export class DamagedFile {
    * next page is read.
    */
   borrow(id: number): Page | BoltError {
-    const origin = this.#origin(id);
-    return catchDamage(origin, () => {
-      checkPageId(origin, this.pages);
-      const bytes = readWholePage(this.#file, origin, this.pages, this.#scratch);
-      return parsePage(origin, bytes, this.pages);
+    const location = this.#location(id);
+    return catchDamage(location, () => {
+      checkPageId(location, this.pages);
+      const bytes = readWholePage(this.#file, location, this.pages, this.#scratch);
+      return parsePage(location, bytes, this.pages);
     });
   }
 
@@ -188,17 +188,17 @@ export class DamagedFile {
     used: PageSet,
     isKey: (key: Uint8Array) => boolean,
   ): Page | BoltError {
-    const origin = this.#origin(id);
-    return catchDamage(origin, () => {
+    const location = this.#location(id);
+    return catchDamage(location, () => {
       const page = this.borrowAgain(id);
       // A tree that is this deep is taken to contain a cycle, and so to use a page twice.
       if (used.has(id) || depth >= DEPTH_MAX) {
-        throw pageError(origin, "BOLT_PAGE_SHARED", 0, "the page is in use twice");
+        throw pageError(location, "BOLT_PAGE_SHARED", 0, "the page is in use twice");
       }
-      checkKeyRange(origin, page, low, high);
+      checkKeyRange(location, page, low, high);
       for (let index = 0; index < page.count; index++) {
         if (!isKey(page.keyAt(index))) {
-          throw pageError(origin, "BOLT_PAGE_TYPE", 0, `key ${index} is not of its bucket`);
+          throw pageError(location, "BOLT_PAGE_TYPE", 0, `key ${index} is not of its bucket`);
         }
       }
       return page;
@@ -232,10 +232,10 @@ export class DamagedFile {
    */
   freePages({ freeList: freeListId, highWater }: Meta): PageSet | undefined {
     if (freeListId === undefined) return undefined;
-    const origin = this.#origin(freeListId);
-    const list = catchDamage(origin, () => {
-      const bytes = readWholePage(this.#file, origin, highWater);
-      return parseFreeListPage(bytes, origin, highWater);
+    const location = this.#location(freeListId);
+    const list = catchDamage(location, () => {
+      const bytes = readWholePage(this.#file, location, highWater);
+      return parseFreeListPage(bytes, location, highWater);
     });
     if (list instanceof BoltError) return undefined;
     for (let i = 0; i < list.pageCount; i++) list.set.add(freeListId + i);
@@ -290,11 +290,11 @@ export class DamagedFile {
     return readKindAt(this.#file, id, this.pageSize);
   }
 
-  #origin(id: number): PageOrigin {
+  #location(id: number): PageLocation {
     const { path, pageSize, metas } = this;
     // If the newest meta says that every page has a seal (Walnut's page checksum), a page without a
     // seal is damaged.
-    return originOf(path, { pageSize, isAllSealed: metas[0]?.isAllSealed }, id);
+    return locationOf(path, { pageSize, isAllSealed: metas[0]?.isAllSealed }, id);
   }
 }
 
@@ -302,13 +302,13 @@ export class DamagedFile {
  * Runs a read of a page, and returns its corruption instead of throwing it. A sector that the disk
  * cannot read is damage like any other.
  */
-function catchDamage<Value>(origin: PageOrigin, read: () => Value): Value | BoltError {
+function catchDamage<Value>(location: PageLocation, read: () => Value): Value | BoltError {
   try {
     return read();
   } catch (error) {
     if (error instanceof BoltError) return error;
     if (isReadFailure(error)) {
-      return pageError(origin, "BOLT_TRUNCATED", 0, "the disk cannot read the page");
+      return pageError(location, "BOLT_TRUNCATED", 0, "the disk cannot read the page");
     }
     throw error;
   }

@@ -13,7 +13,7 @@ import {
 } from "../format/format.ts";
 import { encodeNode, type Node } from "./node.ts";
 import type { TreePage } from "../format/page.ts";
-import { pageError, parsePage, type PageOrigin } from "../format/parse-page.ts";
+import { pageError, parsePage, type PageLocation } from "../format/parse-page.ts";
 
 /**
  * Whether a bucket with this root is stored inline. The rule is that of bbolt's
@@ -41,7 +41,7 @@ export function parseInlineBucket(
   name: Uint8Array,
   value: Uint8Array,
 ): TreePage {
-  const origin: PageOrigin = {
+  const location: PageLocation = {
     path: file.path,
     pageSize: file.pageSize,
     id: 0,
@@ -50,11 +50,11 @@ export function parseInlineBucket(
   };
   const bytes = value.subarray(BUCKET_HEADER_BYTES);
   if (bytes.length < PAGE_HEADER_BYTES) {
-    throw pageError(origin, "BOLT_PAGE_BOUNDS", 0, `a page of ${bytes.length} bytes`);
+    throw pageError(location, "BOLT_PAGE_BOUNDS", 0, `a page of ${bytes.length} bytes`);
   }
-  const page = parsePage(origin, bytes, file.highWater);
+  const page = parsePage(location, bytes, file.highWater);
   if (!page.leaf) {
-    throw pageError(origin, "BOLT_PAGE_TYPE", KIND_AT, "a branch page inside a value");
+    throw pageError(location, "BOLT_PAGE_TYPE", KIND_AT, "a branch page inside a value");
   }
   return page;
 }

@@ -1,4 +1,7 @@
-/** Ranges of keys, as etcd's requests express them. */
+/**
+ * Ranges of keys, as etcd's requests express them, and as half-open intervals. An interval needs no
+ * special cases for a single key or an open end, so intervals are easy to compare.
+ */
 import { compareBytes, equalBytes } from "./binary/bytes.ts";
 
 /** The keys in `[key, rangeEnd)`. */
@@ -61,4 +64,65 @@ export function prefixRange(prefix: Uint8Array): {
   readonly rangeEnd: Uint8Array;
 } {
   return { key: prefix.length === 0 ? EVERYTHING_FROM : prefix, rangeEnd: prefixEnd(prefix) };
+}
+
+/** Whether the key `bytes[start, end)` begins with the prefix. Without a prefix, every key does. */
+export function hasPrefix(
+  bytes: Uint8Array,
+  prefix: Uint8Array | undefined,
+  start = 0,
+  end: number = bytes.length,
+): boolean {
+  if (prefix === undefined) return true;
+  if (end - start < prefix.length) return false;
+  for (let i = 0; i < prefix.length; i++) {
+    if (bytes[start + i] !== prefix[i]) return false;
+  }
+  return true;
+}
+
+/** Like `hasPrefix`, for a prefix that is a latin1 string. */
+export function hasLatin1Prefix(key: Uint8Array, prefix: string): boolean {
+  if (key.length < prefix.length) return false;
+  for (let offset = 0; offset < prefix.length; offset++) {
+    if (key[offset] !== prefix.charCodeAt(offset)) return false;
+  }
+  return true;
+}
+
+/** The keys in `[low, high)`. If `high` is undefined, the interval has all keys from `low` on. */
+export interface KeyInterval {
+  readonly low: Uint8Array;
+  readonly high: Uint8Array | undefined;
+}
+
+/** Returns the interval that has only this key. It ends at the key with a zero byte appended. */
+export function intervalOfKey(key: Uint8Array): KeyInterval {
+  const high = new Uint8Array(key.length + 1);
+  high.set(key);
+  return { low: key, high };
+}
+
+/** Returns the interval of all keys that begin with `prefix`. */
+export function intervalOfPrefix(prefix: Uint8Array): KeyInterval {
+  const end = prefixEnd(prefix);
+  return { low: prefix, high: isOpenEnd(end) ? undefined : end };
+}
+
+/**
+ * Converts the range of a request. Its `rangeEnd` is empty for a single key, and is one zero byte
+ * for all keys from `key` on.
+ */
+export function intervalOfRange({ key, rangeEnd }: KeyRange): KeyInterval {
+  if (rangeEnd.length === 0) return intervalOfKey(key);
+  return { low: key, high: isOpenEnd(rangeEnd) ? undefined : rangeEnd };
+}
+
+/** Whether two intervals have a key in common. */
+export function overlaps(a: KeyInterval, b: KeyInterval): boolean {
+  return startsBeforeEndOf(a, b) && startsBeforeEndOf(b, a);
+}
+
+function startsBeforeEndOf(a: KeyInterval, b: KeyInterval): boolean {
+  return b.high === undefined || compareBytes(a.low, b.high) < 0;
 }

@@ -4,7 +4,7 @@
  * taken.
  */
 import { equalBytes } from "../binary/bytes.ts";
-import { hasKey } from "../key-ranges.ts";
+import { hasKey, type KeyInterval, intervalOfKey, intervalOfRange } from "../key-ranges.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "./generated/etcdserverpb/kv.ts";
 import type { InternalRaftRequest } from "./generated/etcdserverpb/raft_internal.ts";
 
@@ -105,4 +105,9 @@ function addWrite(path: Path, write: Write, key: Uint8Array | undefined): void {
 /** Whether a write changes the key. */
 export function touches(write: Write, key: Uint8Array): boolean {
   return isPut(write) ? equalBytes(write.key, key) : hasKey(write, key);
+}
+
+/** Returns the interval of the keys that a put or a deletion can change. */
+export function intervalOfWrite(write: Write): KeyInterval {
+  return isPut(write) ? intervalOfKey(write.key) : intervalOfRange(write);
 }

@@ -18,6 +18,7 @@
  * so only once: damage in the copy is an error. The original file is never written.
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.ts";
+import { hasPrefix } from "../../base/key-ranges.ts";
 import type { Clock } from "../../base/platform/clock.ts";
 import type { Disk, DiskFile } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
@@ -40,7 +41,7 @@ import { BufferCollector } from "./buffer-collector.ts";
 import { BATCH_BYTES_MAX, KeyBucket, type VersionRevision, type VersionRow } from "./key-bucket.ts";
 import { type KeyHistory, KeySorter, type SorterLimits } from "./key-sorter.ts";
 import { oneFileDisk } from "./one-file-disk.ts";
-import { hasPrefix, type ReadOptions, type KeyValueSource } from "./key-value-source.ts";
+import type { ReadOptions, KeyValueSource } from "./key-value-source.ts";
 import { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.ts";
 import type { StableFile } from "./stable-file.ts";
 
@@ -229,7 +230,7 @@ export class DatabaseFile implements KeyValueSource {
     for await (const rows of this.rows(from)) {
       const versions = rows
         .map((row) => this.decode(row))
-        .filter(({ key }) => hasPrefix(key, 0, key.length, prefix));
+        .filter(({ key }) => hasPrefix(key, prefix));
       if (versions.length > 0) yield versions;
     }
   }

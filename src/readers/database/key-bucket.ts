@@ -7,6 +7,7 @@
  * All reads are synchronous, and each is bounded, so that the caller can pause between them.
  */
 import { bytesFromLatin1 } from "../../base/binary/text.ts";
+import { hasPrefix } from "../../base/key-ranges.ts";
 import type { DiskFile } from "../../base/platform/disk.ts";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
 import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
@@ -25,7 +26,7 @@ import {
 } from "../../storage/mvcc/revisions/revision.ts";
 import type { BufferCollector } from "./buffer-collector.ts";
 import type { KeyHistory, KeySorter } from "./key-sorter.ts";
-import { hasPrefix, type ReadOptions } from "./key-value-source.ts";
+import type { ReadOptions } from "./key-value-source.ts";
 import { type LocatedRow, maybeOffsetOf, readRows } from "./row-reader.ts";
 
 /** Identifies one change of a key. */
@@ -151,7 +152,7 @@ export class KeyBucket {
       if (revision !== undefined && mainOf(leaf, start) > revision) return false;
 
       keyValue.read(row, rowStart, rowEnd);
-      if (!hasPrefix(keyValue.bytes, keyValue.keyStart, keyValue.keyEnd, prefix)) return true;
+      if (!hasPrefix(keyValue.bytes, prefix, keyValue.keyStart, keyValue.keyEnd)) return true;
 
       const isDeletion = isTombstoneKey(leaf, start, end);
       const storedBytes = ELEMENT_BYTES + (end - start) + rowBytes;

@@ -31,18 +31,3 @@ export interface KeyValueSource {
   /** Ends all reads and removes temporary files. Further calls have no effect. */
   close(): Promise<void>;
 }
-
-/** Whether the key `bytes[start, end)` begins with the prefix. Without a prefix, every key does. */
-export function hasPrefix(
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-  prefix: Uint8Array | undefined,
-): boolean {
-  if (prefix === undefined) return true;
-  if (end - start < prefix.length) return false;
-  for (let i = 0; i < prefix.length; i++) {
-    if (bytes[start + i] !== prefix[i]) return false;
-  }
-  return true;
-}

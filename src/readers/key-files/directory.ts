@@ -9,10 +9,11 @@
  * A file name need not be UTF-8. So paths are Latin-1 strings here, with one character per byte.
  */
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { hasPrefix } from "../../base/key-ranges.ts";
 import { mebibytes } from "../../base/units.ts";
 import { invalidFileError } from "./errors.ts";
 import { maybePlaceholder, maybeSopsFile } from "./foreign-formats.ts";
-import { type FileKeyValue, hasPrefix } from "./key-value.ts";
+import type { FileKeyValue } from "./key-value.ts";
 
 /** No server accepts a value of this size. Without a limit, a stray file could fill the memory. */
 const VALUE_BYTES_MAX = mebibytes(64);

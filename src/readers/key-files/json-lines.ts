@@ -5,11 +5,12 @@
  */
 import { quoteBytes } from "../../base/go/go-quote.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
+import { hasPrefix } from "../../base/key-ranges.ts";
 import { MAP_CHARACTERS_MAX } from "./budget.ts";
 import { incompleteValueError, invalidFileError, locationOf } from "./errors.ts";
 import { maybeCiphertext, maybeForeignDocument, maybeForeignList } from "./foreign-formats.ts";
 import { jsonEntries, maybeBoundedJson, maybeFieldsAmong } from "./json-map.ts";
-import { bytesOfBase64, bytesOfText, type FileKeyValue, hasPrefix } from "./key-value.ts";
+import { bytesOfBase64, bytesOfText, type FileKeyValue } from "./key-value.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

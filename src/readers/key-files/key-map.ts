@@ -5,6 +5,7 @@
  */
 import { latin1FromBytes } from "../../base/binary/text.ts";
 import { isObject, maybeJson } from "../../base/input/json.ts";
+import { hasPrefix } from "../../base/key-ranges.ts";
 import type { MapContent } from "./budget.ts";
 import {
   incompleteValueError,
@@ -20,7 +21,7 @@ import {
   maybeForeignList,
 } from "./foreign-formats.ts";
 import { jsonEntries, jsonSyntaxError, maybeBoundedJson } from "./json-map.ts";
-import { type FileKeyValue, hasPrefix, type MapEntry } from "./key-value.ts";
+import type { FileKeyValue, MapEntry } from "./key-value.ts";
 import { withLineFeeds } from "./text-pieces.ts";
 import { EXPECTED_MAP, YamlMap } from "./yaml-map.ts";
 

@@ -31,11 +31,6 @@ export interface MapEntry extends KeyAndValue {
   readonly isContinued?: boolean;
 }
 
-/** Whether the key begins with the prefix. Without a prefix, every key does. */
-export function hasPrefix(key: Uint8Array, prefix: Uint8Array | undefined): boolean {
-  return prefix === undefined || prefix.every((byte, index) => key[index] === byte);
-}
-
 /**
  * Encodes a text as UTF-8.
  *

@@ -11,7 +11,7 @@
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
-import { prefixEnd } from "../../base/key-ranges.ts";
+import { prefixEnd, overlaps, intervalOfRange, intervalOfPrefix } from "../../base/key-ranges.ts";
 import * as authpb from "../../base/proto/generated/authpb/auth.ts";
 import { AuthDefinition } from "../../base/proto/generated/etcdserverpb/auth.ts";
 import type { Client } from "../../client/client.ts";
@@ -186,13 +186,15 @@ export class ClientUser {
     const sentences: string[] = [];
     for (const prefix of prefixes) {
       const key = Buffer.from(prefix);
-      const overlaps = otherPermissions.filter(({ permission }) => overlapsPrefix(permission, key));
-      if (overlaps.length === 0) continue;
+      const overlapping = otherPermissions.filter(({ permission }) =>
+        overlaps(intervalOfRange(permission), intervalOfPrefix(key)),
+      );
+      if (overlapping.length === 0) continue;
 
-      const clauses = overlaps
+      const clauses = overlapping
         .slice(0, NAMED_OVERLAPS_MAX)
         .map(({ user, permission }) => `${user} may ${describePermission(permission)}`);
-      const unnamedCount = overlaps.length - clauses.length;
+      const unnamedCount = overlapping.length - clauses.length;
       if (unnamedCount > 0) clauses.push(`and ${unnamedCount} more`);
       sentences.push(
         `the prefix ${quoteBytes(key)} overlaps the permissions of other users: ${clauses.join("; ")}`,
@@ -231,17 +233,6 @@ function describePermission({ permType, key, rangeEnd }: authpb.Permission): str
   if (rangeEnd.length === 0) return `${access} the key ${quoteBytes(key)}`;
   if (equalBytes(rangeEnd, prefixEnd(key))) return `${access} the prefix ${quoteBytes(key)}`;
   return `${access} a range from ${quoteBytes(key)}`;
-}
-
-/** Whether a permission covers any key that has the prefix. */
-function overlapsPrefix({ key, rangeEnd }: authpb.Permission, prefix: Buffer): boolean {
-  const beginsWithinPrefix = prefix.equals(key.subarray(0, prefix.length));
-  if (beginsWithinPrefix) return true;
-
-  const beginsBeforePrefix = prefix.compare(key) > 0;
-  // A range end of one zero byte means that the range has no end.
-  const reachesPrefix = prefix.compare(rangeEnd) < 0 || equalBytes(rangeEnd, Uint8Array.of(0));
-  return beginsBeforePrefix && reachesPrefix;
 }
 
 /**

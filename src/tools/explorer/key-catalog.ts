@@ -6,12 +6,13 @@
  * whole file. The first request for keys makes that pass and builds the catalog. Later requests
  * read the catalog instead. A large catalog is kept in a temporary file.
  */
+import { hasPrefix } from "../../base/key-ranges.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { DatabaseFile } from "../../readers/database/database-file.ts";
 import { KeyRun } from "../../readers/database/key-run.ts";
 import type { KeyHistory } from "../../readers/database/key-sorter.ts";
-import { hasPrefix, type ReadOptions } from "../../readers/database/key-value-source.ts";
+import type { ReadOptions } from "../../readers/database/key-value-source.ts";
 import { RunFile } from "../../readers/database/run-file.ts";
 
 const MEMORY_BYTES_MAX = mebibytes(16);
@@ -68,7 +69,7 @@ export class KeyCatalog {
 
     let hasKey = await reader.load();
     while (hasKey) {
-      if (hasPrefix(reader.key, 0, reader.keyLength, prefix)) {
+      if (hasPrefix(reader.key, prefix, 0, reader.keyLength)) {
         batch.push({ key: reader.key.slice(0, reader.keyLength), ...reader.summary });
       } else if (prefix !== undefined && reader.compareKey(prefix, prefix.length) > 0) {
         // The keys are sorted, so no later key has the prefix.

@@ -3,8 +3,8 @@
  * 12 bytes`. The line never has a value, because values can be long and secret.
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
+import { intervalOfPrefix } from "../../base/key-ranges.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { intervalOfPrefix } from "../history/key-interval.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
 import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.ts";
 import type { TouchingEntry } from "../history/touching-entries.ts";

@@ -4,10 +4,10 @@
  * and `matches` decides about the others once they are decoded.
  */
 import { compareBytes } from "../../base/binary/bytes.ts";
+import { type KeyInterval, overlaps } from "../../base/key-ranges.ts";
 import { RequestField, type EntryParts } from "../../base/proto/entry-parts.ts";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { isPut, pathOf } from "../../base/proto/txn-walk.ts";
-import { overlaps, intervalOfWrite, type KeyInterval } from "./key-interval.ts";
+import { isPut, pathOf, intervalOfWrite } from "../../base/proto/txn-walk.ts";
 
 /** A request is selected if it meets all options that are given. */
 export interface FilterOptions {

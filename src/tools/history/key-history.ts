@@ -13,10 +13,10 @@
  * 3. Work out which requests were rejected (`outcomes/read-outcomes.ts`), and match again. Whatever
  *    stays uncertain is marked as such.
  */
+import { intervalOfKey } from "../../base/key-ranges.ts";
 import { type KeyFacts, UNKNOWN_KEY } from "../../recovery/inference/compares.ts";
 import { effectsOn } from "../../recovery/inference/writes.ts";
 import { readDbVersions, type KnownDbVersions } from "./db-versions.ts";
-import { intervalOfKey } from "./key-interval.ts";
 import { versionOfRow, type KeyVersion } from "./key-version.ts";
 import {
   sourceOf,

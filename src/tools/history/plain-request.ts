@@ -4,7 +4,7 @@
  * etcd's protobuf messages. Requests on keys, and kinds without a wording here, are left to
  * `readers/log/describe-request.ts`.
  */
-import { isOpenEnd } from "../../base/key-ranges.ts";
+import { isOpenEnd, type KeyInterval, intervalOfRange, overlaps } from "../../base/key-ranges.ts";
 import { unicodeEscape } from "../../base/display/control-characters.ts";
 import { CodedError } from "../../base/errors.ts";
 import { quoteBytes } from "../../base/go/go-quote.ts";
@@ -20,7 +20,6 @@ import { AlarmRequest_AlarmAction as AlarmAction } from "../../base/proto/genera
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { ConfChangeType, decodeConfChange, EntryType, type Entry } from "../../base/proto/raft.ts";
 import type { V2Request } from "../../base/proto/v2-request.ts";
-import { overlaps, type KeyInterval, intervalOfRange } from "./key-interval.ts";
 
 /** The words for the values of `AlarmType`, and of `Permission.permType`. */
 const ALARM_NAMES = ["", "NOSPACE", "CORRUPT"];

@@ -4,6 +4,7 @@
  * entries are returned.
  */
 import { textFromUtf8 } from "../../base/binary/text.ts";
+import { intervalOfKey } from "../../base/key-ranges.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { Log } from "../../base/platform/log.ts";
 import type { ReplayDependencies } from "../../recovery/replay/replay.ts";
@@ -23,7 +24,6 @@ import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
 import { EntryFilter } from "./entry-filter.ts";
 import { EntryTimes } from "./entry-times.ts";
 import { FileDates, type ReadFileTimes } from "./file-dates.ts";
-import { intervalOfKey } from "./key-interval.ts";
 import type { LogSource } from "../../readers/log/log-source.ts";
 import type { MatchableEntry } from "./match-versions.ts";
 import { MemberNames } from "./member-names.ts";

@@ -13,8 +13,8 @@
  *
  * At the end, the tree is cut into a short list of parts, which together contain each key once.
  */
+import { hasPrefix } from "../../base/key-ranges.ts";
 import type { KeyHistory } from "../../readers/database/key-sorter.ts";
-import { hasPrefix } from "../../readers/database/key-value-source.ts";
 
 /** The space that a set of keys takes in the file, including the values and the revisions. */
 export interface KeyAmount {
@@ -107,7 +107,7 @@ export class PrefixSizes {
   /** Adds a key, which must be greater than all keys that were added before. */
   add(history: KeyHistory): void {
     const { key } = history;
-    while (this.#openNodes.length > 1 && !hasPrefix(key, 0, key.length, this.#deepest.prefix)) {
+    while (this.#openNodes.length > 1 && !hasPrefix(key, this.#deepest.prefix)) {
       this.#closeDeepest();
     }
     this.#openPrefixesOf(key);

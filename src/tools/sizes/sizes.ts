@@ -2,11 +2,11 @@
  * Finds out what fills a database, for `walnut sizes`. It assigns every byte of the file to one
  * category (`file-parts.ts`), and finds the prefixes and the keys that take the most space.
  */
+import { hasPrefix } from "../../base/key-ranges.ts";
 import type { BoltFileReport } from "../../storage/bolt/check/offline.ts";
 import type { DatabaseFile } from "../../readers/database/database-file.ts";
 import type { FileParts } from "./file-parts.ts";
 import type { KeyHistory } from "../../readers/database/key-sorter.ts";
-import { hasPrefix } from "../../readers/database/key-value-source.ts";
 import { addHistory, type KeyAmount, type PrefixPart, PrefixSizes } from "./prefix-sizes.ts";
 
 /** A saved snapshot ends with a checksum of this size, after its last page. */
@@ -78,7 +78,7 @@ export async function measureSizes(
   for await (const histories of database.histories({}, progressFrom(50))) {
     for (const history of histories) {
       addHistory(total, history);
-      if (!hasPrefix(history.key, 0, history.key.length, prefix)) continue;
+      if (!hasPrefix(history.key, prefix)) continue;
       prefixes.add(history);
       mostVersions.add(history);
       largestValues.add(history);

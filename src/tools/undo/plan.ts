@@ -7,8 +7,8 @@
  * at all. Kubernetes objects must be sorted (`kubernetes/write-order.ts`), so the plan holds an
  * outline of each object: its change without the values.
  */
-import { latin1FromBytes } from "../../base/binary/text.ts";
 import type { CodedError } from "../../base/errors.ts";
+import { hasLatin1Prefix } from "../../base/key-ranges.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { changeOf, changesIn, mapChangesIn } from "./key-changes.ts";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.ts";
@@ -167,7 +167,7 @@ export class Plan {
   #changesOfPlainKeys(): Iterable<KeyChange> {
     if (this.#filter.namespace !== undefined) return [];
     const isPlainKey = (key: Uint8Array): boolean =>
-      this.#isWanted(key) && !hasPrefix(key, DEFAULT_ROOT);
+      this.#isWanted(key) && !hasLatin1Prefix(key, DEFAULT_ROOT);
     return changesIn(this.#keyHistory, this.#steps, isPlainKey);
   }
 
@@ -176,7 +176,7 @@ export class Plan {
     const { namespace } = this.#filter;
     if (namespace === undefined) {
       const isObject = (key: Uint8Array): boolean =>
-        this.#isWanted(key) && hasPrefix(key, DEFAULT_ROOT);
+        this.#isWanted(key) && hasLatin1Prefix(key, DEFAULT_ROOT);
       return mapChangesIn(this.#keyHistory, this.#steps, isObject, map);
     }
 
@@ -189,14 +189,16 @@ export class Plan {
 
   #isWanted(key: Uint8Array): boolean {
     const { prefix, isWholeKey } = this.#filter;
-    return hasPrefix(key, prefix) && (!isWholeKey || key.length === prefix.length);
+    return hasLatin1Prefix(key, prefix) && (!isWholeKey || key.length === prefix.length);
   }
 }
 
 /** Whether Kubernetes relies on the key's lease to remove the key, as it does for Events. */
 export function isMeantToExpire(key: Uint8Array): boolean {
   const resource = objectKeyOf(key)?.resource;
-  return (resource === "events" || resource === "masterleases") && hasPrefix(key, DEFAULT_ROOT);
+  return (
+    (resource === "events" || resource === "masterleases") && hasLatin1Prefix(key, DEFAULT_ROOT)
+  );
 }
 
 function maybeWarning({ key, before, after }: KeyChange): Warning["kind"] | undefined {
@@ -204,8 +206,4 @@ function maybeWarning({ key, before, after }: KeyChange): Warning["kind"] | unde
   if (resource === "namespaces" && isTerminating(before) === true) return "terminating";
   if (resource === "persistentvolumes" && after === "missing") return "deleted-volume";
   return undefined;
-}
-
-function hasPrefix(key: Uint8Array, prefix: string): boolean {
-  return key.length >= prefix.length && latin1FromBytes(key, 0, prefix.length) === prefix;
 }

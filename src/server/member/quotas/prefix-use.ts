@@ -11,11 +11,12 @@
  * A quota has a reserve above its limit, which only small overwrites may use. Kubernetes deletes
  * many objects by first adding a field to them, and that must still work in a full prefix.
  */
+import { hasLatin1Prefix } from "../../../base/key-ranges.ts";
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
+import { rangeOfPrefix } from "../../../storage/mvcc/key-index/text-ranges.ts";
 import { bytesOfKeyValue, type LiveSizes } from "../../../storage/mvcc/sizes/live-sizes.ts";
 import type { Store } from "../../../storage/mvcc/store.ts";
-import { hasPrefix, rangeOfPrefix } from "./prefixes.ts";
 import type { QuotaRule } from "./quota-file.ts";
 import { TxnGrowth } from "./txn-growth.ts";
 
@@ -242,9 +243,10 @@ export class PrefixUse {
    * key.
    */
   #maybeLimitedPrefix(state: RuleState, key: Uint8Array): string | undefined {
-    if (state.lastChild !== undefined && hasPrefix(key, state.lastChild)) return state.lastChild;
+    if (state.lastChild !== undefined && hasLatin1Prefix(key, state.lastChild))
+      return state.lastChild;
     const { prefix, isPerChild } = state.rule;
-    if (!hasPrefix(key, prefix)) return undefined;
+    if (!hasLatin1Prefix(key, prefix)) return undefined;
     if (!isPerChild) return prefix;
 
     // The child ends with the next slash, or where its name is cut off. A key that ends before

@@ -6,12 +6,17 @@
  * This runs without a pause, and before permissions are checked. So all prefixes of a transaction
  * share a limited number of steps. When these are used up, the result is too high, never too low.
  */
+import { hasLatin1Prefix } from "../../../base/key-ranges.ts";
 import type { RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
+import {
+  type KeyRange,
+  rangeOfPrefix,
+  intersection,
+} from "../../../storage/mvcc/key-index/text-ranges.ts";
 import { bytesOfKeyValue, type LiveSizes } from "../../../storage/mvcc/sizes/live-sizes.ts";
 import { keyRangeOf } from "../../../storage/mvcc/requests/requests.ts";
-import { hasPrefix, intersection, type KeyRange, rangeOfPrefix } from "./prefixes.ts";
 
 /**
  * The most steps for one transaction. A step is an operation, or a visit of a key in the index,
@@ -91,7 +96,7 @@ export class TxnGrowth {
         if (deleted !== undefined) growth = this.#growthAfterFreeing(deleted, growth, pass);
       } else if (request?.$case === "requestPut") {
         const { key, value, ignoreValue } = request.value;
-        if (ignoreValue || !hasPrefix(key, prefixRange.key)) continue;
+        if (ignoreValue || !hasLatin1Prefix(key, prefixRange.key)) continue;
         const overwritten = { key: latin1FromBytes(key), end: undefined };
         growth += bytesOfKeyValue(key, value);
         growth = this.#growthAfterFreeing(overwritten, growth, pass);

@@ -12,7 +12,7 @@
  *   has exceptions for other writes below it.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
-import { hasPrefix } from "../../../readers/database/key-value-source.ts";
+import { hasPrefix } from "../../../base/key-ranges.ts";
 import { SourceError } from "../../../readers/source/source-parts.ts";
 import { type Change, isKeyPrefix, totalOf } from "./read/change.ts";
 import type { MassDeletion } from "./read/deletions/deletion.ts";
@@ -196,8 +196,8 @@ function mayWriteBelow(change: Change, prefix: Uint8Array): boolean {
   if (isEstimate && kind !== "put" && kind !== "delete") return true;
 
   // Of several keys, only the common prefix is known. If that contains `prefix`, any may be below.
-  if (isKeyPrefix(change) && hasPrefix(prefix, 0, prefix.length, key)) return true;
-  return hasPrefix(key, 0, key.length, prefix);
+  if (isKeyPrefix(change) && hasPrefix(prefix, key)) return true;
+  return hasPrefix(key, prefix);
 }
 
 /** A request that changed several keys counts if any of them may be in the namespace. */

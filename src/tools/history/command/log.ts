@@ -12,9 +12,9 @@
 import { resolve } from "node:path";
 import { maybeEntryDespiteClock } from "../../../backup/archive/arrival-times.ts";
 import { utf8FromText } from "../../../base/binary/text.ts";
+import { type KeyInterval, intervalOfKey, intervalOfPrefix } from "../../../base/key-ranges.ts";
 import { fileTimes } from "../../../base/platform/node/file-times.ts";
 import { readDatabaseBeside } from "../../doctor/directory/log-verdict.ts";
-import { intervalOfKey, intervalOfPrefix, type KeyInterval } from "../key-interval.ts";
 import { writeLog } from "../log-lines.ts";
 import { type LogSource, logSourceOf } from "../../../readers/log/log-source.ts";
 import { readOutcomes } from "../outcomes/read-outcomes.ts";

@@ -1,6 +1,6 @@
 /** Reads logs into strings, for tests. */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
-import { intervalOfKey } from "../key-interval.ts";
+import { intervalOfKey } from "../../../base/key-ranges.ts";
 import { type LogDependencies, type LogOptions, writeLog } from "../log-lines.ts";
 import type { TimeText } from "../../../readers/log/time-text.ts";
 

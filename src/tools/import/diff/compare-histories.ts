@@ -7,10 +7,11 @@
  * more revisions than the other, and a compaction may have removed old versions from only one of
  * them. Any other difference means that the histories have diverged.
  */
+import { hasPrefix } from "../../../base/key-ranges.ts";
 import { advanceCursors, BatchCursor } from "../../../readers/database/batch-cursor.ts";
 import type { DatabaseFile, Version } from "../../../readers/database/database-file.ts";
 import type { VersionRow } from "../../../readers/database/key-bucket.ts";
-import { hasPrefix, type ReadOptions } from "../../../readers/database/key-value-source.ts";
+import type { ReadOptions } from "../../../readers/database/key-value-source.ts";
 
 export interface HistoryComparison {
   /** The first revision at which the databases did different things. Undefined if there is none. */
@@ -143,7 +144,7 @@ function hasKeyWithPrefix(
   if (row === undefined) return false;
   if (prefix === undefined) return true;
   const { key } = database.decode(row);
-  return hasPrefix(key, 0, key.length, prefix);
+  return hasPrefix(key, prefix);
 }
 
 /** Orders rows by revision. A database that has no more rows comes last. */

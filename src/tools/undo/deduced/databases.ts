@@ -22,9 +22,9 @@ import {
   withDatabaseFile,
 } from "../../../storage/data-directory/database-file.ts";
 import { BUCKETS } from "../../../storage/mvcc/backend/backend.ts";
+import { containsKey } from "../../../storage/mvcc/key-index/text-ranges.ts";
 import { isTombstoneKey, mainOf } from "../../../storage/mvcc/revisions/revision.ts";
 import { keyValueAt, type Doubt, type Steps } from "../key-history.ts";
-import { containsKey } from "./key-ranges.ts";
 import {
   decodeRecord,
   MISSING_RECORD,

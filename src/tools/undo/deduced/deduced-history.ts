@@ -18,6 +18,7 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
 import type { ReplayTarget } from "../../../recovery/replay/replay.ts";
+import { overlapsPrefix } from "../../../storage/mvcc/key-index/text-ranges.ts";
 import type { Store } from "../../../storage/mvcc/store.ts";
 import {
   FIRST_CHANGE_REVISION,
@@ -30,7 +31,6 @@ import {
   type KeyHistory,
 } from "../key-history.ts";
 import type { Seeds } from "./databases.ts";
-import { overlapsPrefix } from "./key-ranges.ts";
 import { decodeRecord } from "./known-keys.ts";
 import type { LogPass } from "./log-pass.ts";
 import { indexAt, positionIn, type Stretch } from "./log-stretch.ts";

@@ -4,9 +4,9 @@
  * one for each request of the web page, and each step reads only a limited number of keys.
  */
 import { compareBytes, EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
+import { type KeyInterval, intervalOfPrefix, overlaps } from "../../../../base/key-ranges.ts";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.ts";
 import type { Client } from "../../../../client/client.ts";
-import { overlaps, type KeyInterval, intervalOfPrefix } from "../../../history/key-interval.ts";
 import type { KeyWording } from "../../dependencies.ts";
 import { SearchMatches, type SearchRequest } from "../../search-view.ts";
 import type { SearchView } from "../../views.ts";

@@ -8,16 +8,16 @@
 import { compareBytes, equalBytes } from "../../../../base/binary/bytes.ts";
 import { utf8FromText } from "../../../../base/binary/text.ts";
 import { escapeLine } from "../../../../base/display/control-characters.ts";
+import {
+  type KeyInterval,
+  intervalOfKey,
+  intervalOfPrefix,
+  overlaps,
+} from "../../../../base/key-ranges.ts";
 import { RangeRequest } from "../../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { Client, ClientOptions } from "../../../../client/client.ts";
 import { RpcError } from "../../../../client/errors.ts";
 import { certificatesIn } from "../../../../client/http-page.ts";
-import {
-  overlaps,
-  type KeyInterval,
-  intervalOfKey,
-  intervalOfPrefix,
-} from "../../../history/key-interval.ts";
 import type { KeyWording } from "../../dependencies.ts";
 import { bytesOfId, idOfBytes } from "../../name.ts";
 import { isPermissionDenied } from "../call-errors.ts";

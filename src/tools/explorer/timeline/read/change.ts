@@ -4,7 +4,7 @@
  * alone, each revision is a change.
  */
 import { EMPTY_BYTES, equalBytes } from "../../../../base/binary/bytes.ts";
-import { intervalOfPrefix } from "../../../history/key-interval.ts";
+import { intervalOfPrefix } from "../../../../base/key-ranges.ts";
 import { SLASH } from "../../name.ts";
 
 /** `ChangeTable` truncates longer keys and user names, so that a change has a bounded size. */

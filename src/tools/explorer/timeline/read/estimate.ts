@@ -18,14 +18,19 @@ import type {
   PutRequest,
   TxnRequest,
 } from "../../../../base/proto/generated/etcdserverpb/kv.ts";
-import { isPut, type KeyRequest, pathOf, type Write } from "../../../../base/proto/txn-walk.ts";
+import {
+  isPut,
+  type KeyRequest,
+  pathOf,
+  type Write,
+  intervalOfWrite,
+} from "../../../../base/proto/txn-walk.ts";
 import {
   evaluate,
   type KeyFacts,
   MISSING_KEY,
   requiredBy,
 } from "../../../../recovery/inference/compares.ts";
-import { intervalOfWrite } from "../../../history/key-interval.ts";
 import { isRejected, outcomeOf, type Mark } from "../../../history/outcomes/marks.ts";
 import { ANY_VALUE, Change, commonPrefix, type Effect, shownKeyOf } from "./change.ts";
 import type { LiveKeys } from "./live-keys.ts";

@@ -10,9 +10,9 @@ import { RowOrder } from "../../../../base/collections/row-order.ts";
 import { hashOf, NO_ROW, RowTable } from "../../../../base/collections/row-table.ts";
 import { sortRows } from "../../../../base/collections/sort-rows.ts";
 import { runToCompletion } from "../../../../base/cooperative-task.ts";
+import type { KeyInterval } from "../../../../base/key-ranges.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import { KeyRows } from "../../../../storage/mvcc/key-index/key-rows.ts";
-import type { KeyInterval } from "../../../history/key-interval.ts";
 
 const MEMORY_BYTES_MAX = mebibytes(100);
 

@@ -6,7 +6,7 @@
  * transactions that one user sends without a pause, and a smaller transaction with the remainder.
  * The keys of the large transactions may have any prefix.
  */
-import { hasPrefix } from "../../../../../readers/database/key-value-source.ts";
+import { hasPrefix } from "../../../../../base/key-ranges.ts";
 import { nextSlash } from "../../../name.ts";
 import { type Change, totalOf } from "../change.ts";
 import {
@@ -137,7 +137,7 @@ function mayBeRemainderOf({ prefix }: MassDeletion, change: Change): boolean {
   if (!namesItsKeys || totalOf(change) >= FULL_TRANSACTION_KEYS_MIN) return false;
 
   const firstSegment = prefix.subarray(0, nextSlash(prefix, 0) + 1);
-  return hasPrefix(key, 0, key.length, firstSegment);
+  return hasPrefix(key, firstSegment);
 }
 
 /**

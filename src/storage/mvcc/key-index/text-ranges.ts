@@ -1,18 +1,14 @@
-/** Compares keys and key ranges with prefixes. A prefix is a string with one character per byte. */
+/**
+ * Compares the key ranges of the index with keys and prefixes. A range without an `end` is a single
+ * key, and a range with an empty `end` has all keys from its `key` on.
+ */
+import { isBefore } from "../../../base/collections/key-set.ts";
 import { latin1PrefixEnd } from "../../../base/key-ranges.ts";
-import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
+import type { TextKeyRange } from "./key-index.ts";
 
 /** The keys in `[key, end)`. An empty `end` means that there is no upper bound. */
 export interface KeyRange extends TextKeyRange {
   readonly end: string;
-}
-
-export function hasPrefix(key: Uint8Array, prefix: string): boolean {
-  if (key.length < prefix.length) return false;
-  for (let offset = 0; offset < prefix.length; offset++) {
-    if (key[offset] !== prefix.charCodeAt(offset)) return false;
-  }
-  return true;
 }
 
 /** Returns the range of all keys that have the prefix. */
@@ -34,4 +30,16 @@ export function intersection(prefixRange: KeyRange, keys: TextKeyRange): TextKey
   const end = prefixEndsFirst ? prefixEnd : keys.end;
   const hasKeys = end === "" || key < end;
   return hasKeys ? { key, end } : undefined;
+}
+
+export function containsKey({ key: start, end }: TextKeyRange, key: string): boolean {
+  if (end === undefined) return key === start;
+  return start <= key && isBefore(key, end);
+}
+
+/** Whether some key of the range begins with the prefix. */
+export function overlapsPrefix({ key: start, end }: TextKeyRange, prefix: string): boolean {
+  if (end === undefined) return start.startsWith(prefix);
+  const startsEarlyEnough = start < prefix || start.startsWith(prefix);
+  return startsEarlyEnough && isBefore(prefix, end);
 }

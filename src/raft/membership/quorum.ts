@@ -6,6 +6,7 @@
  * joint configuration, which must both agree. An empty set agrees to everything, so the `joint`
  * functions also serve an ordinary configuration, whose outgoing set is empty.
  */
+import { compareIds } from "../../base/compare-ids.ts";
 import { majorityOf } from "../../base/majority.ts";
 
 /** Voter IDs in ascending order, without duplicates. */
@@ -95,11 +96,6 @@ export function allVoters(voters: JointVoters): VoterSet {
 /** Returns the IDs in ascending order, as a new array. */
 export function sortedIds(ids: Iterable<bigint>): bigint[] {
   return [...ids].sort(compareIds);
-}
-
-function compareIds(a: bigint, b: bigint): number {
-  if (a < b) return -1;
-  return a > b ? 1 : 0;
 }
 
 // ---- text ----

@@ -6,12 +6,8 @@
  */
 import { parseInitialCluster } from "../../base/addresses/initial-cluster.ts";
 import { parsePeerUrls } from "../../base/addresses/peer-urls.ts";
-import {
-  compareIds,
-  computeClusterId,
-  computeMemberId,
-  type Member,
-} from "../../storage/membership/member.ts";
+import { compareIds } from "../../base/compare-ids.ts";
+import { computeClusterId, computeMemberId, type Member } from "../../storage/membership/member.ts";
 import {
   asWritten,
   differingUrls,

@@ -10,6 +10,7 @@
  * entry, and both etcd and new members start from that snapshot.
  */
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
+import { compareIds } from "../../base/compare-ids.ts";
 import {
   ConfChangeType,
   decodeConfChange,
@@ -18,7 +19,7 @@ import {
   type ConfState,
   type Entry,
 } from "../../base/proto/raft.ts";
-import { compareIds, encodeChangeContext, type ChangeContext } from "./member.ts";
+import { encodeChangeContext, type ChangeContext } from "./member.ts";
 
 /** How the JSON context of a forced-voter entry ends. */
 const FORCED_SUFFIX = ',"isForced":true}';

@@ -11,6 +11,7 @@
  * communicating.
  */
 import { sha1 } from "@noble/hashes/legacy.js";
+import { compareIds } from "../../base/compare-ids.ts";
 import { isObject } from "../../base/input/json.ts";
 import { goJsonString } from "../../base/go/go-quote.ts";
 import { hexText, textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
@@ -88,12 +89,6 @@ export function initialMembers(
     clientUrls: [],
   }));
   return members.sort((a, b) => compareIds(a.id, b.id));
-}
-
-/** Compares two IDs, for a sort in ascending order. */
-export function compareIds(a: bigint, b: bigint): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }
 
 /** Returns an ID as etcd prints it and uses it in keys: in hexadecimal, without leading zeros. */

@@ -15,6 +15,7 @@
  * role of etcd's `shouldApplyV3`.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
+import { compareIds } from "../../base/compare-ids.ts";
 import { CodedError, invariant } from "../../base/errors.ts";
 import { latin1FromBytes, utf8FromText } from "../../base/binary/text.ts";
 import { ConfChangeType, type ConfChange } from "../../base/proto/raft.ts";
@@ -27,7 +28,6 @@ import {
 } from "./buckets.ts";
 import { type Downgrade, NO_DOWNGRADE, readDowngrade, writeDowngrade } from "./downgrade.ts";
 import {
-  compareIds,
   decodeChangeContext,
   decodeMember,
   encodeMember,

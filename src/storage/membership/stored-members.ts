@@ -1,9 +1,10 @@
 /** Reads the membership from the buckets of `db`, which have it as of the consistent index. */
 import type { BucketTable } from "../../base/collections/bucket-table.ts";
 import { latin1FromBytes } from "../../base/binary/text.ts";
+import { compareIds } from "../../base/compare-ids.ts";
 import { EMPTY_CONF_STATE, type ConfState } from "../../base/proto/raft.ts";
 import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "./buckets.ts";
-import { compareIds, decodeMember, parseMemberId, type Member } from "./member.ts";
+import { decodeMember, parseMemberId, type Member } from "./member.ts";
 import type { MembershipState } from "./membership.ts";
 import { readClusterVersion } from "./storage-version.ts";
 

@@ -19,6 +19,7 @@
  * `v2-history.ts`, and the JSON is in `v2-encode.ts` and `v2-decode.ts`.
  */
 import { hexText } from "../../base/binary/text.ts";
+import { compareIds } from "../../base/compare-ids.ts";
 import { invariant } from "../../base/errors.ts";
 import { goJsonString } from "../../base/go/go-quote.ts";
 import { exactBigint } from "../../base/input/exact-integers.ts";
@@ -318,9 +319,4 @@ function removedMemberPath(id: bigint): string {
 
 function childNodesOf(node: V2Node): V2Node[] {
   return [...(node.children?.values() ?? [])];
-}
-
-function compareIds(a: bigint, b: bigint): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }

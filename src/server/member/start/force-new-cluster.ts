@@ -14,6 +14,7 @@
  * the new entries uncommitted, and the next forced start decides again.
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
+import { compareIds } from "../../../base/compare-ids.ts";
 import {
   ConfChangeType,
   decodeConfChange,
@@ -30,11 +31,7 @@ import {
   encodeForcedContext,
   removesLastVoter,
 } from "../../../storage/membership/forced-voter.ts";
-import {
-  compareIds,
-  encodeChangeContext,
-  type Member,
-} from "../../../storage/membership/member.ts";
+import { encodeChangeContext, type Member } from "../../../storage/membership/member.ts";
 import type { Membership } from "../../../storage/membership/membership.ts";
 import { MemberError } from "../errors.ts";
 import { memberIds } from "./plan/member-ids.ts";

@@ -4,6 +4,7 @@
  * These functions assume that every change has taken effect. They do not repeat the checks with
  * which the applier rejects an invalid change.
  */
+import { compareIds } from "../../../../base/compare-ids.ts";
 import {
   ConfChangeType,
   decodeConfChange,
@@ -12,7 +13,6 @@ import {
   type Entry,
 } from "../../../../base/proto/raft.ts";
 import { decodeWalMetadata } from "../../../../base/proto/wal.ts";
-import { compareIds } from "../../../../storage/membership/member.ts";
 import type { LogHistory } from "../../../../storage/wal/history/log-history.ts";
 
 /**

@@ -7,6 +7,7 @@
  * A comparison makes every member hash all its keys, so the interval grows with the size of `db`.
  * The member acts only if two conclusive comparisons in a row have the same kind of result.
  */
+import { backoffMs } from "../../base/backoff.ts";
 import { kibibytes } from "../../base/units.ts";
 import {
   AlarmRequest_AlarmAction,
@@ -106,7 +107,9 @@ export class Comparisons {
     const { maintenance, steering, leadership } = this.#member;
     const hashedBytes = maintenance.status().dbSizeInUse * steering.members().length;
     const intervalMs = Math.max(timing.checkMs, (1000 * hashedBytes) / HASHED_BYTES_PER_SECOND);
-    if (this.#retries > 0) return Math.min(intervalMs, timing.busyRoundMs * 2 ** this.#retries);
+    if (this.#retries > 0) {
+      return backoffMs({ firstMs: timing.busyRoundMs, maxMs: intervalMs }, this.#retries);
+    }
     const hasNewLeader = leadership.since !== this.#leaderSince;
     return hasNewLeader ? intervalMs : Math.max(intervalMs, timing.calmCheckMs);
   }

@@ -3,6 +3,7 @@
  * started again. This class gathers the facts for `decideRepair`, and carries out the decision. One
  * object serves the whole process, so that it can count restarts.
  */
+import { backoffMs } from "../../base/backoff.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import { memberIdText } from "../../storage/membership/member.ts";
@@ -194,7 +195,10 @@ export class Repairs {
           if (failure === undefined) return undefined;
           const wait = waitFor("fetching", `${finding}. ${failure}; it is fetched again`);
           journal.onWait("repair", wait);
-          const pauseMs = Math.min(timing.busyRoundMs * 2 ** failedFetches, timing.catchUpMs);
+          const pauseMs = backoffMs(
+            { firstMs: timing.busyRoundMs, maxMs: timing.catchUpMs },
+            failedFetches,
+          );
           failedFetches++;
           await run.pauseAfter("repair", wait, pauseMs);
         }

@@ -1,7 +1,8 @@
 /**
- * Exponential backoff: says when a failed task may run again. The pause doubles with each failure,
- * by default from a second to a minute. All times are milliseconds on the monotonic clock.
+ * Says when a failed task may run again. The pause doubles with each failure, by default from a
+ * second to a minute. All times are milliseconds on the monotonic clock.
  */
+import { backoffMs } from "../../base/backoff.ts";
 
 const DOUBLINGS_MAX = 10;
 
@@ -25,7 +26,7 @@ export class Retry {
   /** Records a failure, and returns the pause until the next attempt. */
   failed(now: number): number {
     const doublings = Math.min(this.failures, DOUBLINGS_MAX);
-    const pauseMs = Math.min(this.#pauseMsMax, this.#pauseMsMin * 2 ** doublings);
+    const pauseMs = backoffMs({ firstMs: this.#pauseMsMin, maxMs: this.#pauseMsMax }, doublings);
     this.failures++;
     this.#nextAttemptAt = now + pauseMs;
     return pauseMs;

@@ -14,6 +14,7 @@
  * - Once `close` has begun, no call starts and no lease is handed out. `close` waits for the writes
  *   and the revocations in flight.
  */
+import { backoffMs } from "../../base/backoff.ts";
 import type { CallOptions, Client } from "../client.ts";
 import { hadNoEffect, isClosed, RpcError } from "../errors.ts";
 import { checkOptions } from "../options.ts";
@@ -39,7 +40,7 @@ export interface WriteOptions extends CallOptions {
 export const WRITE_OPTIONS = ["idempotent"] as const;
 
 /** The pause before a retry doubles with each attempt, between these limits. */
-const RETRY_MS = { first: 20, max: 500 };
+const BACKOFF = { firstMs: 20, maxMs: 500 };
 
 /** How long a write or the revocation of a lease may delay the end of a program. */
 export const CLOSE_WAIT_MS_MAX = 2_000;
@@ -144,7 +145,8 @@ export class Connection {
     /** The error of the last attempt of a write that the server may have executed. */
     let uncertainError: RpcError | undefined;
 
-    for (let pauseMs = RETRY_MS.first; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS.max)) {
+    for (let retryCount = 0; ; retryCount++) {
+      const pauseMs = backoffMs(BACKOFF, retryCount);
       try {
         const timeLeftMs = deadline - monotonicNow();
         return await send(this.client, { timeoutMs: timeLeftMs, idempotent, signal });

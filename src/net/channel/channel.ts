@@ -21,6 +21,7 @@
  * - An idle channel does not keep the process alive, and a closed channel holds no socket or timer.
  */
 import process from "node:process";
+import { backoffMs } from "../../base/backoff.ts";
 import { Fifo } from "../../base/collections/fifo.ts";
 import { GrpcError, GrpcStatus } from "../grpc/status.ts";
 import type { Goaway } from "../http2/client-listener.ts";
@@ -97,7 +98,7 @@ export class Channel implements ConnectionEvents {
   #attempt: AbortController | undefined;
   /** Ends the current state: it is the timeout of an attempt, or the end of a backoff. */
   #stateTimer: NodeJS.Timeout | undefined;
-  #nextBackoffMs: number = BACKOFF.firstMs;
+  #backoffCount = 0;
   #lastFailure: Error | undefined;
   /** The proxy of the last attempt. */
   #proxy: Proxy | undefined;
@@ -354,9 +355,10 @@ export class Channel implements ConnectionEvents {
       if (!waiter.keepsWaiting()) waiter.reject(failure);
     }
 
-    const backoffMs = this.#nextBackoffMs * (1 + BACKOFF.jitter * (Math.random() * 2 - 1));
-    this.#nextBackoffMs = Math.min(this.#nextBackoffMs * 2, BACKOFF.maxMs);
-    this.#stateTimer = startTimer(backoffMs, () => {
+    const jitterFactor = 1 + BACKOFF.jitter * (Math.random() * 2 - 1);
+    const pauseMs = backoffMs(BACKOFF, this.#backoffCount) * jitterFactor;
+    this.#backoffCount++;
+    this.#stateTimer = startTimer(pauseMs, () => {
       this.#state = "idle";
       if (this.#isConnectionWanted) this.#connectIfIdle();
     }).unref();
@@ -421,7 +423,7 @@ export class Channel implements ConnectionEvents {
     this.#state = "ready";
     this.#hasEverBeenReady = true;
     this.#lastFailure = undefined;
-    this.#nextBackoffMs = BACKOFF.firstMs;
+    this.#backoffCount = 0;
     stopTimer(this.#stateTimer);
     for (const waiter of this.#readyWaiters) waiter.resolve();
   }

@@ -23,6 +23,7 @@
  *   otherwise overwrite each other for ever.
  */
 import { EventEmitter } from "node:events";
+import { backoffMs } from "../../../base/backoff.ts";
 import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { nextChange } from "../../sessions/key-changes.ts";
 import { callListeners } from "../../listeners.ts";
@@ -35,7 +36,7 @@ import { textOf } from "../values.ts";
 import { Lease, type LeaseOptions } from "./lease.ts";
 
 /** The pause after a failed restore doubles with each attempt, between these limits. */
-const RETRY_MS = { first: 100, max: 2_000 };
+const BACKOFF = { firstMs: 100, maxMs: 2_000 };
 
 /**
  * The text with which a server of `walnut/testing` ends all watches when it is reset. The
@@ -228,7 +229,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
       if ((error as Error).message.endsWith(TEST_RESET_TEXT)) {
         this.abandon();
       } else {
-        await pause(RETRY_MS.max, signal);
+        await pause(BACKOFF.maxMs, signal);
       }
       return "unknown";
     }
@@ -240,8 +241,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
    */
   async #restoreWithRetries(): Promise<number> {
     const { signal } = this.#endController;
-    let pauseMs = RETRY_MS.first;
-    while (!signal.aborted) {
+    for (let retryCount = 0; !signal.aborted; retryCount++) {
       try {
         return await this.#enqueue(() => this.#restore());
       } catch (error) {
@@ -252,9 +252,8 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
         // the key is not back.
         const isKeyLost = this.#error !== undefined && !signal.aborted;
         if (isKeyLost) this.#error = error as Error;
-        await pause(pauseMs, signal);
+        await pause(backoffMs(BACKOFF, retryCount), signal);
       }
-      pauseMs = Math.min(2 * pauseMs, RETRY_MS.max);
     }
     return 0;
   }

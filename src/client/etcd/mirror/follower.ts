@@ -20,6 +20,7 @@
  * Invariant: the contents are always those of the range at one revision. The values of a response
  * are decoded first, and then all of them are applied without an `await` in between.
  */
+import { backoffMs } from "../../../base/backoff.ts";
 import {
   WatchCreateRequest,
   type WatchResponse,
@@ -34,7 +35,7 @@ import { MirrorContents } from "./contents.ts";
 import type { MirrorSource } from "./source.ts";
 
 /** The pause after a failure doubles between these limits, until the mirror is in sync again. */
-const RETRY_MS = { first: 50, max: 5_000 };
+const BACKOFF = { firstMs: 50, maxMs: 5_000 };
 
 /** Progress requests are repeated, because a server drops those that it cannot serve at once. */
 const PROGRESS_INTERVAL_MS = 100;
@@ -66,7 +67,7 @@ export class RangeFollower<Value> {
    * read.
    */
   #clusterId: bigint | undefined;
-  #retryPauseMs = RETRY_MS.first;
+  #retryCount = 0;
 
   /** The running watch. Is undefined between two watches. */
   #watch: Watch | undefined;
@@ -117,8 +118,8 @@ export class RangeFollower<Value> {
       } catch (error) {
         this.#reportFailure(error);
       }
-      await pause(this.#retryPauseMs, signal);
-      this.#retryPauseMs = Math.min(2 * this.#retryPauseMs, RETRY_MS.max);
+      await pause(backoffMs(BACKOFF, this.#retryCount), signal);
+      this.#retryCount++;
     }
   }
 
@@ -273,7 +274,7 @@ export class RangeFollower<Value> {
       this.#startOver(new EtcdError("REVISION_COMPACTED", detail));
     }
 
-    this.#retryPauseMs = RETRY_MS.first;
+    this.#retryCount = 0;
     this.#listener.onSynced();
     return true;
   }

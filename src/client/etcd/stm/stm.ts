@@ -11,6 +11,7 @@
  *   (`retry-queues.ts`).
  * - Before each later retry, it waits for a random time, to avoid the attempts of other clients.
  */
+import { backoffMs } from "../../../base/backoff.ts";
 import { RangeRequest, type RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { Isolation, StmAttempt, type StmStore, type StmWrite } from "../../stm-attempt.ts";
 import { monotonicNow, pause, within } from "../../timers.ts";
@@ -179,8 +180,11 @@ export async function runStm<Value, Input, Result>(
         slot = attempt.enqueueForRetry();
         await within(slot.begun, monotonicNow() + spareMs, signal);
       } else if (spareMs > 0) {
-        const backoffMs = Math.min(attemptMs * 2 ** attemptCount, BACKOFF_MS_MAX, spareMs);
-        await pause(Math.random() * backoffMs, signal);
+        const pauseMsMax = backoffMs(
+          { firstMs: attemptMs, maxMs: Math.min(BACKOFF_MS_MAX, spareMs) },
+          attemptCount,
+        );
+        await pause(Math.random() * pauseMsMax, signal);
       }
       signal?.throwIfAborted();
 

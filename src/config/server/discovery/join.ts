@@ -4,6 +4,7 @@
  * This is the counterpart of etcd's `v3discovery.JoinCluster`, and logs the same messages. As in
  * etcd, a request that fails is repeated without limit. `registry.ts` explains the keys.
  */
+import { backoffMs } from "../../../base/backoff.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { Log } from "../../../base/platform/log.ts";
 import {
@@ -40,8 +41,8 @@ interface JoinDependencies {
   readonly pause: (ms: number) => Promise<void>;
 }
 
-/** The pause before a retry doubles with each failure, from 2 s up to 2^8 = 256 s. */
-const BACKOFF_EXPONENT_MAX = 8;
+/** The pause before a retry doubles with each failure, from 2 s up to 256 s. */
+const BACKOFF = { firstMs: 1_000, maxMs: 256_000 };
 
 /**
  * Registers this member, and resolves with the initial cluster when enough members have registered.
@@ -129,13 +130,13 @@ async function withRetries<Result>(
       return await runStep();
     } catch (error) {
       if (error instanceof DiscoveryError) throw error;
-      const backoffSeconds = 2 ** Math.min(attemptCount, BACKOFF_EXPONENT_MAX);
+      const pauseMs = backoffMs(BACKOFF, attemptCount);
       log.warn("retry connecting to discovery service", {
         reason: stepName,
-        backoff: `${backoffSeconds}s`,
+        backoff: `${pauseMs / 1000}s`,
         error: describeError(error),
       });
-      await pause(backoffSeconds * 1000);
+      await pause(pauseMs);
     }
   }
 }

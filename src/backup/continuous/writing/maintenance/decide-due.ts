@@ -6,6 +6,7 @@
  * that lies far in the future is wrong. It counts as long ago, so that it cannot postpone the
  * work.
  */
+import { backoffMs } from "../../../../base/backoff.ts";
 import type { Rehearsal } from "../../../service/contract.ts";
 import type { SnapshotName } from "../../format/keys.ts";
 import type { Position, UnfinishedRehearsals } from "../../format/records.ts";
@@ -82,7 +83,7 @@ export function rehearsalPause(
   if (rehearsalMs === undefined) return undefined;
   const isKnownToWork = last !== undefined && last.outcome !== "failed";
   if (isKnownToWork) return rehearsalMs;
-  return Math.min(rehearsalMs, snapshotMsMin * 2 ** Math.max(0, failureCount - 1));
+  return backoffMs({ firstMs: snapshotMsMin, maxMs: rehearsalMs }, Math.max(0, failureCount - 1));
 }
 
 /**

@@ -28,13 +28,13 @@ import {
   paddingBytes,
   WINDOW_TOO_LARGE,
 } from "./frame-rules.ts";
+import { FrameSplitter } from "./frame-splitter.ts";
 import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_HEADER_TABLE_BYTES,
   ErrorCode,
   Flag,
   FRAME_HEADER_BYTES,
-  frameLengthAt,
   FrameType,
   PREFACE,
   SettingId,
@@ -45,7 +45,6 @@ import {
 import { HpackDecoder, HpackError } from "./hpack-decoder.ts";
 import type { Http2ClientLimits } from "./limits.ts";
 import { PartialBlock } from "./partial-block.ts";
-import { PartialFrame } from "./partial-frame.ts";
 import {
   GOAWAY_FIXED_BYTES,
   goawayPayload,
@@ -87,7 +86,11 @@ export class Http2ClientConnection<User> {
   readonly #sender: Sender<User>;
   readonly #decoder: HpackDecoder;
   readonly #receiveWindow: ConnectionWindow;
-  readonly #partialFrame = new PartialFrame();
+  readonly #frameSplitter = new FrameSplitter({
+    hasFailed: () => this.#fault !== undefined,
+    onFrame: (bytes, at, length) => this.#readFrame(bytes, at, length),
+    onOversizedFrame: (bytes, at, length) => this.#rejectOversizedFrame(bytes, at, length),
+  });
   readonly #partialBlock: PartialBlock;
 
   /** The open streams, by ID. */
@@ -311,7 +314,7 @@ export class Http2ClientConnection<User> {
       if (!stream.closed) this.#endEarly(stream, { kind: "lost" });
     }
     this.#sender.clear();
-    this.#partialFrame.clear();
+    this.#frameSplitter.clear();
   }
 
   #sendSettings(): void {
@@ -323,50 +326,19 @@ export class Http2ClientConnection<User> {
     this.#sender.writeFrame(FrameType.settings, Flag.none, 0, payload);
   }
 
-  // ---- Splitting the input into frames.
+  // ---- Reading frames.
 
   /** Processes bytes from the server, which may begin and end anywhere in a frame. */
   receive(bytes: Uint8Array): void {
-    if (this.#fault !== undefined) return;
-
-    let at = 0;
-    if (!this.#partialFrame.isEmpty) at = this.#continuePartialFrame(bytes);
-
-    // Read the complete frames in place, without a copy.
-    while (this.#fault === undefined && bytes.length - at >= FRAME_HEADER_BYTES) {
-      const length = frameLengthAt(bytes, at);
-      if (!this.#checkFrameLength(bytes, at, length)) return;
-      const end = at + FRAME_HEADER_BYTES + length;
-      if (end > bytes.length) break;
-      this.#readFrame(bytes, at, length);
-      at = end;
-    }
-
-    if (this.#fault === undefined && at < bytes.length) this.#partialFrame.begin(bytes, at);
+    if (this.#fault === undefined) this.#frameSplitter.split(bytes, 0);
   }
 
-  /** Adds input to the incomplete frame, and reads it if it is complete. Returns the next offset. */
-  #continuePartialFrame(bytes: Uint8Array): number {
-    const next = this.#partialFrame.append(bytes, 0);
-    const { receivedBytes, payloadLength } = this.#partialFrame;
-    if (!this.#checkFrameLength(receivedBytes, 0, payloadLength)) return bytes.length;
-
-    const frame = this.#partialFrame.maybeTake();
-    if (frame !== undefined) this.#readFrame(frame, 0, frame.length - FRAME_HEADER_BYTES);
-    return next;
-  }
-
-  /**
-   * Ends the connection and returns false if the payload of the frame at `at` is too large. The
-   * first bytes of other protocols read as such a length, so this check also detects them.
-   */
-  #checkFrameLength(bytes: Uint8Array, at: number, length: number): boolean {
-    if (length <= DEFAULT_FRAME_BYTES_MAX) return true;
+  /** The first bytes of other protocols read as an oversized frame, so this also reports them. */
+  #rejectOversizedFrame(bytes: Uint8Array, at: number, length: number): void {
     const text = this.#hasServerSettings
       ? `a frame of ${length} bytes, the limit is ${DEFAULT_FRAME_BYTES_MAX}`
       : describeWrongProtocol(bytes, at);
     this.fail(ErrorCode.frameSizeError, text);
-    return false;
   }
 
   /** Reads the complete frame at `at`, whose payload has `length` bytes. */

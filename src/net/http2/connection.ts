@@ -40,13 +40,13 @@ import {
   paddingBytes,
   WINDOW_TOO_LARGE,
 } from "./frame-rules.ts";
+import { FrameSplitter } from "./frame-splitter.ts";
 import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_WINDOW_BYTES,
   ErrorCode,
   Flag,
   FRAME_HEADER_BYTES,
-  frameLengthAt,
   FrameType,
   PREFACE,
   SettingId,
@@ -57,7 +57,6 @@ import { HpackDecoder, HpackError } from "./hpack-decoder.ts";
 import { HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
 import { type Http2Listener, REQUIRED_LISTENER_METHODS } from "./listener.ts";
 import { PartialBlock } from "./partial-block.ts";
-import { PartialFrame } from "./partial-frame.ts";
 import { goawayPayload, SETTING_BYTES, settingAt, settingsPayload } from "./payloads.ts";
 import type { QueueSize } from "./queue-sizes.ts";
 import { RecentResets } from "./recent-resets.ts";
@@ -86,11 +85,6 @@ const FIELDS_PER_CONTROL_FRAME = 32;
  */
 const OVERSIZED_LIST_COST = 20;
 
-/**
- * `receive` calls `mustPause` after this many frames. A frame that opens a stream takes up to 50
- * µs.
- */
-const FRAMES_PER_PAUSE_CHECK = 32;
 /** `closeUntil` calls `mustPause` after this many streams. Closing a stream takes about 3 µs. */
 const CLOSES_PER_PAUSE_CHECK = 1_024;
 
@@ -122,7 +116,13 @@ export class Http2Connection<User> {
   #hasClientSettings = false;
   #settingsAcknowledged = false;
 
-  readonly #partialFrame = new PartialFrame();
+  readonly #frameSplitter = new FrameSplitter({
+    hasFailed: () => this.#fault !== undefined,
+    onFrame: (bytes, at, length) => this.#readFrame(bytes, at, length),
+    onOversizedFrame: (_bytes, _at, length) => this.#rejectOversizedFrame(length),
+    onPartialFrame: () => this.#notePartialFrame(),
+    mustPause: () => this.#listener.mustPause?.() === true,
+  });
   readonly #partialBlock: PartialBlock;
   /** When the incomplete field block began, or else the incomplete frame. */
   #partialSince = 0;
@@ -230,7 +230,7 @@ export class Http2Connection<User> {
    * `receive`. Undefined if nothing is incomplete.
    */
   get partialSince(): number | undefined {
-    const isIncomplete = !this.#partialFrame.isEmpty || this.#partialBlock.streamId !== 0;
+    const isIncomplete = this.#frameSplitter.isInFrame || this.#partialBlock.streamId !== 0;
     return isIncomplete ? this.#partialSince : undefined;
   }
 
@@ -493,7 +493,7 @@ export class Http2Connection<User> {
     }
 
     this.#sender.clear();
-    this.#partialFrame.clear();
+    this.#frameSplitter.clear();
     this.#partialBlock.clear();
     return true;
   }
@@ -503,7 +503,7 @@ export class Http2Connection<User> {
     this.#sender.writeFrame(FrameType.goaway, Flag.none, 0, payload);
   }
 
-  // ---- Splitting the input into frames.
+  // ---- Reading frames.
 
   /**
    * Processes bytes from the client, which may begin and end anywhere in a frame.
@@ -516,28 +516,8 @@ export class Http2Connection<User> {
     if (this.#fault !== undefined) return bytes.length;
     this.#now = now;
 
-    // Continue what the previous input has left incomplete.
-    let at = 0;
-    if (this.#prefaceBytes < PREFACE.length) at = this.#readPreface(bytes);
-    if (!this.#partialFrame.isEmpty) at = this.#continuePartialFrame(bytes, at);
-
-    // Read the complete frames in place, without a copy.
-    let frameCount = 0;
-    while (this.#fault === undefined && bytes.length - at >= FRAME_HEADER_BYTES) {
-      frameCount++;
-      const mayPause = frameCount % FRAMES_PER_PAUSE_CHECK === 0;
-      if (mayPause && this.#listener.mustPause?.() === true) return at;
-
-      const length = frameLengthAt(bytes, at);
-      if (!this.#checkFrameLength(length)) return bytes.length;
-      const end = at + FRAME_HEADER_BYTES + length;
-      if (end > bytes.length) break;
-      this.#readFrame(bytes, at, length);
-      at = end;
-    }
-
-    if (this.#fault === undefined && at < bytes.length) this.#beginPartialFrame(bytes, at);
-    return bytes.length;
+    const start = this.#prefaceBytes < PREFACE.length ? this.#readPreface(bytes) : 0;
+    return this.#frameSplitter.split(bytes, start);
   }
 
   /** Checks the next bytes of the preface. Returns the offset after them. */
@@ -554,28 +534,15 @@ export class Http2Connection<User> {
     return at;
   }
 
-  /** Ends the connection and returns false if a frame's payload is too large. */
-  #checkFrameLength(length: number): boolean {
-    if (length <= DEFAULT_FRAME_BYTES_MAX) return true;
+  #rejectOversizedFrame(length: number): void {
     this.fail(
       ErrorCode.frameSizeError,
       `a frame of ${length} bytes, the limit is ${DEFAULT_FRAME_BYTES_MAX}`,
     );
-    return false;
   }
 
-  #beginPartialFrame(bytes: Uint8Array, at: number): void {
-    this.#partialFrame.begin(bytes, at);
+  #notePartialFrame(): void {
     if (this.#partialBlock.streamId === 0) this.#partialSince = this.#now;
-  }
-
-  /** Adds input to the incomplete frame, and reads it if it is complete. Returns the next offset. */
-  #continuePartialFrame(bytes: Uint8Array, at: number): number {
-    const next = this.#partialFrame.append(bytes, at);
-    if (!this.#checkFrameLength(this.#partialFrame.payloadLength)) return bytes.length;
-    const frame = this.#partialFrame.maybeTake();
-    if (frame !== undefined) this.#readFrame(frame, 0, frame.length - FRAME_HEADER_BYTES);
-    return next;
   }
 
   /** Reads the complete frame at `at`, whose payload has `length` bytes. */

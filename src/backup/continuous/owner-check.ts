@@ -173,7 +173,7 @@ export class OwnerProbe {
  * every member which would answer the asker's own question answers this question, too.
  */
 function isUsableFor(to: Addressee, question: OwnerQuestion): boolean {
-  if (question.clusterId !== to.clusterId || question.isRoutine === true) return false;
+  if (question.clusterId !== to.clusterId) return false;
   return to.needsLeader || question.needsLeader !== true;
 }
 

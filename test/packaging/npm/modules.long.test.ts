@@ -42,7 +42,11 @@ test("publint and attw report nothing", async () => {
   assert.deepEqual(messages, []);
   const types = await checkPackage(createPackageFromTarballData(new Uint8Array(bytes)));
   assert.ok(types.types !== false);
-  assert.deepEqual(types.problems, []);
+  // The resolution `node10` ignores `exports`. TypeScript has removed it.
+  const problems = types.problems.filter(
+    (problem) => !("resolutionKind" in problem && problem.resolutionKind === "node10"),
+  );
+  assert.deepEqual(problems, []);
   assert.deepEqual(Object.keys(types.entrypoints), Object.keys(packed.exports));
 });
 

@@ -316,11 +316,6 @@ export interface OwnerQuestion {
   readonly clusterId: string;
   /** Whether only a leader is to answer; see `Addressee`. Earlier releases ignore this field. */
   readonly needsLeader?: boolean | undefined;
-  /**
-   * Set by a leader of release 0.4.0 that goes on uploading while it asks. That leader does not
-   * answer its own question, so the silence proves nothing to other askers.
-   */
-  readonly isRoutine?: boolean | undefined;
   /** In an answer, says whether a leader has given it. Earlier releases omit this field. */
   readonly by?: "leader" | "member" | undefined;
 }
@@ -329,7 +324,6 @@ export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the bac
   id: randomId,
   clusterId: only(text, (found) => found === UNKNOWN_CLUSTER || fits(id, found)),
   needsLeader: optional(flag),
-  isRoutine: optional(flag),
   by: optional(oneOf(["leader", "member"])),
 });
 

@@ -30,11 +30,7 @@ export class Metrics {
   /** The release of Walnut, or null for etcd. */
   get walnutVersion(): string | null {
     const [version] = this.activeLabelValues("walnut_build_info", "version");
-    if (version !== undefined) return version;
-
-    // Walnut 0.1.0 lacks that metric, but must not be taken for etcd. It names Node in place of Go.
-    const [runtime] = this.activeLabelValues("etcd_server_go_version", "server_go_version");
-    return runtime?.startsWith("node") === true ? "0.1.0" : null;
+    return version ?? null;
   }
 
   /** Returns the value of a metric without labels, or undefined if it is missing or not finite. */

@@ -1,4 +1,5 @@
 /** Formats the addresses of sockets as Go does, and tells who can reach a host. */
+import { canonicalAddress } from "./ip-address.ts";
 
 /** The remote address of a socket. A closed socket and a unix socket have neither field. */
 interface RemoteEnd {
@@ -51,7 +52,7 @@ export function includesAddress(wider: HostAndPort, other: HostAndPort): boolean
 
 /** Whether only the machine itself can connect to a host. An IPv6 address must have no brackets. */
 export function isLoopback(host: string): boolean {
-  return /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(host);
+  return /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(canonicalAddress(host) ?? host);
 }
 
 /**

@@ -8,6 +8,7 @@
  */
 import { BlockList, isIP, isIPv6, type Socket } from "node:net";
 import { unescape } from "node:querystring";
+import { isLoopback } from "../../base/addresses/addresses.ts";
 
 interface HostAndPort {
   readonly host: string;
@@ -120,11 +121,6 @@ function parseProxy(text: string): Proxy | undefined {
       ? `Basic ${Buffer.from(credentials).toString("base64")}`
       : undefined,
   };
-}
-
-function isLoopback(host: string): boolean {
-  if (host.toLowerCase() === "localhost") return true;
-  return isInSubnet(host, "127.0.0.0", 8) || isInSubnet(host, "::1");
 }
 
 /**

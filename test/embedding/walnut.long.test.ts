@@ -244,8 +244,9 @@ test("a member without the certificate that its peers expect says why it waits",
   const custom: Log = {
     ...silentLog,
     warn: (message) => {
-      if (message.includes("start it with its --cluster-dir"))
+      if (message.includes("start it with its --cluster-dir")) {
         cancellation.abort(new Error("told"));
+      }
     },
     with: () => custom,
   };

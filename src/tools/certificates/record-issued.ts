@@ -1,5 +1,5 @@
 /** Writes the cluster directory's record of issued certificates (`config/cluster-dir/issued.ts`). */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { appendFileSync } from "node:fs";
 import { describeError } from "../../base/errors.ts";
 import { note } from "../../cli/print/print.ts";

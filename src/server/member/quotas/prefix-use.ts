@@ -243,8 +243,9 @@ export class PrefixUse {
    * key.
    */
   #maybeLimitedPrefix(state: RuleState, key: Uint8Array): string | undefined {
-    if (state.lastChild !== undefined && hasLatin1Prefix(key, state.lastChild))
+    if (state.lastChild !== undefined && hasLatin1Prefix(key, state.lastChild)) {
       return state.lastChild;
+    }
     const { prefix, isPerChild } = state.rule;
     if (!hasLatin1Prefix(key, prefix)) return undefined;
     if (!isPerChild) return prefix;

@@ -10,7 +10,7 @@ import { PROJECT, reference, skipReason, underTest } from "../../support/binarie
 import { type Server, TestServers } from "../../support/servers.ts";
 import { PYTHON, run, skipWithoutPython } from "../../support/tools.ts";
 
-const SCRIPT = join(PROJECT, "test", "compat", "python-client.py");
+const SCRIPT = join(PROJECT, "test/server/api", "python-client.py");
 
 const skip = skipReason() || skipWithoutPython("etcd3", "python3-etcd3");
 

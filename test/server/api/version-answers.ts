@@ -26,7 +26,7 @@ export interface Recording {
 export const RECORDED = ["3.6", "3.7"] as const satisfies readonly EtcdVersion[];
 
 export const recordingPath = (version: EtcdVersion): string =>
-  join(PROJECT, "test", "compat", "recordings", `answers-${version}.json`);
+  join(PROJECT, "test/server/api", "recordings", `answers-${version}.json`);
 export const recordingOf = (version: EtcdVersion): Recording =>
   JSON.parse(readFileSync(recordingPath(version), "utf8")) as Recording;
 

@@ -14,7 +14,7 @@ import { type Server, TestServers } from "../../support/servers.ts";
 import { PYTHON, skipWithout, skipWithoutPython } from "../../support/tools.ts";
 
 const KEY = "key";
-const SCRIPT = join(PROJECT, "test", "compat", "watch-bursts.py");
+const SCRIPT = join(PROJECT, "test/server/api", "watch-bursts.py");
 
 /** Watches the key from revision 1 on, and reports the length of each value. */
 type Watch = (t: TestContext, server: Server, onValue: (length: number) => void) => void;

@@ -108,7 +108,7 @@ for (const secure of [false, true]) {
     { skip: skipGrpcio },
     async (t) => {
       const { port, authority } = await served(t, secure);
-      const script = join(PROJECT, "test", "grpc", "grpcio-client.py");
+      const script = join(PROJECT, "test/server/transport", "grpcio-client.py");
       const { code, stdout, stderr } = await run(PYTHON, [
         script,
         `localhost:${port}`,

@@ -138,7 +138,8 @@ export function findTestFiles(root: string): TestFile[] {
   return portablePaths.map((path) => {
     const tag = TAG.exec(path)?.[1];
     const suite = suiteOf(path, tag);
-    const sharesProcess = suite === "basic" && tag !== "alone";
+    const isLongUnitTest = suite === "long" && path.startsWith("src/");
+    const sharesProcess = isLongUnitTest || (suite === "basic" && tag !== "alone");
     const module = sharesProcess ? moduleOf(architecture, path) : undefined;
     return { path, bytes: statSync(join(root, path)).size, suite, module };
   });

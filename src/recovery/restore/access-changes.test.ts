@@ -1,4 +1,4 @@
-/** `test/backup/restore-copy.test.ts` runs such commands against a cluster. */
+/** `test/backup/restore-copy.long.test.ts` runs such commands against a cluster. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Permission } from "../../base/proto/generated/authpb/auth.ts";

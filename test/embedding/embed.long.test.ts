@@ -202,7 +202,7 @@ test("a rejected start leaves no open handles and no files", async (t) => {
     },
   );
   await assert.rejects(
-    Walnut.start({ dataDir: folder, listenClientUrls: ["https://127.0.0.1:0"] }),
+    Walnut.start({ dataDir: join(folder, "four"), listenClientUrls: ["https://127.0.0.1:0"] }),
     {
       code: "OPTIONS_INVALID",
     },

@@ -9,9 +9,9 @@ const UNSIGNED = NUMBERS.map((number) => BigInt.asUintN(64, number));
 const IDS = [...NUMBERS.slice(1), 2n ** 53n];
 /**
  * Unlike etcd, Walnut ends a watch from 2^31 as compacted, since that can be the revision of a
- * raise (docs/reference/differences.md).
+ * bumped history (docs/reference/differences.md).
  */
-const START_REVISIONS = NUMBERS.map((number) => (number === 2n ** 31n ? 2n ** 28n : number));
+const START_REVISIONS = NUMBERS.map((number) => (number === 2n ** 31n ? 2n ** 19n : number));
 
 const STOCKS = {
   key: [3, { keyBytes: 40_000 }],

@@ -217,7 +217,7 @@ test("the executable on a machine without Node", async (t) => {
       etcdctl("put", "greeting", "hello");
       assert.equal(await walnut("get greeting"), "greeting\nhello\n");
       etcdctl("put", "greeting", "goodbye");
-      assert.match(server.stderr, /"caller":"server\/run\.ts:\d+"/);
+      assert.match(server.stderr, /"caller":"serve\/run\.ts:\d+"/);
     },
   );
 

@@ -59,7 +59,7 @@ const ALIASES: Readonly<Record<string, string>> = {
  */
 const NO_SECURITY_LEVEL = IS_BUN ? [] : ["@SECLEVEL=0"];
 
-/** The algorithms that Go uses and accepts for handshakes; SHA-1 is excluded. */
+/** The algorithms for handshakes: those of etcd 3.5 without SHA-1, and ML-DSA. */
 export const SIGNATURE_ALGORITHMS = [
   "rsa_pss_rsae_sha256",
   "ecdsa_secp256r1_sha256",
@@ -71,7 +71,7 @@ export const SIGNATURE_ALGORITHMS = [
   "rsa_pkcs1_sha512",
   "ecdsa_secp384r1_sha384",
   "ecdsa_secp521r1_sha512",
-  // Bun's BoringSSL rejects a list with these names.
+  // These are OpenSSL's names, and Bun uses BoringSSL.
   ...(IS_BUN ? [] : ["mldsa44", "mldsa65", "mldsa87"]),
 ].join(":");
 

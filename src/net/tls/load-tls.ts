@@ -2,10 +2,11 @@
  * TLS for the ports of a member, independent of the protocol above it (docs/operate/tls.md). This
  * file assembles the parts from the settings.
  *
- * Walnut must accept exactly the certificates that etcd accepts, and OpenSSL's rules differ from
- * Go's in both directions. So OpenSSL only performs the handshake, and its verdict on the other
- * side's certificate is ignored. Where the settings require a verification, it follows Go's rules
- * (`x509/`), and runs after the handshake, before anything is sent on the connection.
+ * Apart from ML-DSA, Walnut must accept exactly the certificates that etcd accepts, and OpenSSL's
+ * rules differ from Go's in both directions. So OpenSSL only performs the handshake, and its
+ * verdict on the other side's certificate is ignored. Where the settings require a verification, it
+ * follows Go's rules (`x509/`), and runs after the handshake, before anything is sent on the
+ * connection.
  *
  * The parts of a port are:
  *

@@ -35,7 +35,7 @@ const USAGES: Readonly<Record<Purpose, string>> = {
   client: Oid.clientAuth,
 };
 
-/** The signature algorithms that Go accepts, apart from RSA-PSS. */
+/** The accepted signature algorithms, apart from RSA-PSS: those of etcd 3.5, and ML-DSA. */
 const SIGNATURES: ReadonlySet<string> = new Set([
   Oid.rsaWithSha256,
   Oid.rsaWithSha384,
@@ -93,7 +93,7 @@ function hasOversizedKey({ x509 }: ParsedCertificate): boolean {
   return (x509.publicKey.asymmetricKeyDetails?.modulusLength ?? 0) > RSA_BITS_MAX;
 }
 
-/** Describes a certificate's key if Go does not accept it, and otherwise returns undefined. */
+/** Describes a certificate's key if it is not accepted, and otherwise returns undefined. */
 function keyProblem({ x509: { publicKey } }: ParsedCertificate): string | undefined {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details = {} } = publicKey;
   const { modulusLength = 0, publicExponent = 0n, namedCurve = "" } = details;

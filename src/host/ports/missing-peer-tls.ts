@@ -16,7 +16,7 @@ export function warnIfPeersExpectTls({ members, localId }: ClusterView, log: Log
   const usesOnlyTls = peerUrls.length > 0 && peerUrls.every((url) => /^(https|unixs):/.test(url));
   if (members.length === 1 || !usesOnlyTls) return;
   log.warn(
-    "the other members connect to this member with TLS, but it has no peer certificate, so it waits in vain: start it with its --cluster-dir, or with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file",
+    "the other members connect to this member with TLS, but it has no peer certificate. Unless a proxy handles TLS for it, start it with its --cluster-dir, or with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file",
     { "peer-urls": peerUrls },
   );
 }

@@ -6,7 +6,7 @@ import { equalBytes } from "../../base/binary/bytes.ts";
 import { intervalOfPrefix } from "../../base/key-ranges.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
-import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.ts";
+import { markText, outcomeOf, type Mark } from "../../readers/log/inference/marks.ts";
 import type { TouchingEntry } from "../history/touching-entries.ts";
 import { SECRET_MASK } from "../../readers/log/kubernetes-secrets.ts";
 import type { KeyWording, Wording } from "./dependencies.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { hashOf } from "../../base/collections/row-table.ts";
 import type { KeyRequest } from "../../base/proto/txn-walk.ts";
-import type { Mark } from "../history/outcomes/marks.ts";
+import type { Mark } from "../../readers/log/inference/marks.ts";
 import { conditional, prefixDeletionOf, putOf } from "./test-support/timeline-history.ts";
 import { ChangeTable } from "./timeline/read/change-table.ts";
 import { totalOf } from "./timeline/read/change.ts";

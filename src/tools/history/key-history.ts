@@ -25,7 +25,7 @@ import {
   type HistoryOptions,
 } from "../../readers/log/log-source.ts";
 import { factsAfter, matchVersions } from "./match-versions.ts";
-import { isRejected, type Marks, outcomeOf } from "./outcomes/marks.ts";
+import { isRejected, type Marks, outcomeOf } from "../../readers/log/inference/marks.ts";
 import { readOutcomes } from "./outcomes/read-outcomes.ts";
 import { maybeReplayKey } from "./replay-key.ts";
 import {

@@ -17,7 +17,7 @@ import {
 } from "../../server/member/test-support/fixture.ts";
 import { parseSegmentName } from "../../storage/wal/segment-names.ts";
 import { WAL_DIRECTORY, WalFixture } from "../../storage/wal/test-support/fixture.ts";
-import { indexAtTime } from "./index-at-time.ts";
+import { indexAtTime } from "../../readers/log/times/index-at-time.ts";
 import { sourceOf } from "../../readers/log/log-source.ts";
 import { readLog, UTC } from "./test-support/read-log.ts";
 

@@ -31,11 +31,11 @@ import {
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
 import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
 import type { SegmentName } from "../../storage/wal/segment-names.ts";
-import { CLOCK_DIFFERENCE_MS, EntryTimes } from "./entry-times.ts";
-import { FileDates, type ReadFileTimes } from "./file-dates.ts";
+import { CLOCK_DIFFERENCE_MS, EntryTimes } from "../../readers/log/times/entry-times.ts";
+import { FileDates, type ReadFileTimes } from "../../readers/log/times/file-dates.ts";
 import { LineBuffer } from "./line-buffer.ts";
 import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
-import { MemberNames } from "./member-names.ts";
+import { MemberNames } from "../../readers/log/entries/member-names.ts";
 import { MemberSearch } from "./member-search.ts";
 import { RequestLines, type RequestLineOptions } from "./request-lines.ts";
 import type { TimeText } from "../../readers/log/time-text.ts";

@@ -6,7 +6,7 @@
  * Members are identified by their short IDs, which are the lowest 16 bits of their IDs
  * (`member-names.ts`).
  */
-import type { MemberNames } from "./member-names.ts";
+import type { MemberNames } from "../../readers/log/entries/member-names.ts";
 
 export class MemberSearch {
   /** Whether some member has had the wanted name or ID. */

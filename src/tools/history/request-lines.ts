@@ -22,12 +22,12 @@ import { withoutKubernetesSecrets } from "../../readers/log/kubernetes-secrets.t
 import { withoutSecrets } from "../../readers/log/secrets.ts";
 import { mayHaveCredentials } from "../../readers/kubernetes/shown-value.ts";
 import { EntryFilter, type FilterOptions } from "./entry-filter.ts";
-import type { EntryTimes } from "./entry-times.ts";
+import type { EntryTimes } from "../../readers/log/times/entry-times.ts";
 import { RequestSummaries } from "./kubernetes/request-summaries.ts";
 import type { LineBuffer } from "./line-buffer.ts";
-import type { MemberNames } from "./member-names.ts";
-import type { Admission } from "./outcomes/admission.ts";
-import { markText, outcomeOf } from "./outcomes/marks.ts";
+import type { MemberNames } from "../../readers/log/entries/member-names.ts";
+import type { Admission } from "../../readers/log/inference/admission.ts";
+import { markText, outcomeOf } from "../../readers/log/inference/marks.ts";
 import {
   confChangeText,
   hasPassword,

@@ -22,11 +22,11 @@ import type { SegmentName } from "../../storage/wal/segment-names.ts";
 import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
 import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
 import { EntryFilter } from "./entry-filter.ts";
-import { EntryTimes } from "./entry-times.ts";
-import { FileDates, type ReadFileTimes } from "./file-dates.ts";
+import { EntryTimes } from "../../readers/log/times/entry-times.ts";
+import { FileDates, type ReadFileTimes } from "../../readers/log/times/file-dates.ts";
 import type { LogSource } from "../../readers/log/log-source.ts";
 import type { MatchableEntry } from "./match-versions.ts";
-import { MemberNames } from "./member-names.ts";
+import { MemberNames } from "../../readers/log/entries/member-names.ts";
 import type { TimeBounds } from "../../readers/log/time-text.ts";
 
 /** Only the newest entries are kept, up to this number and this total size. */

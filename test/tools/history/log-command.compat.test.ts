@@ -11,7 +11,7 @@ import { readKeyHistory } from "../../../src/tools/history/key-history.ts";
 import type { KeyVersion } from "../../../src/tools/history/key-version.ts";
 import { readOutcomes } from "../../../src/tools/history/outcomes/read-outcomes.ts";
 import { sourceOf } from "../../../src/readers/log/log-source.ts";
-import type { Outcome } from "../../../src/tools/history/outcomes/marks.ts";
+import type { Outcome } from "../../../src/readers/log/inference/marks.ts";
 import { readLog, UTC } from "../../../src/tools/history/test-support/read-log.ts";
 import { nodePlatform } from "../../../src/base/platform/node/exports.ts";
 import { fileTimes } from "../../../src/base/platform/node/file-times.ts";

@@ -35,7 +35,7 @@ import type { ExplorerDependencies } from "../../../src/tools/explorer/dependenc
 import { ChangeTable } from "../../../src/tools/explorer/timeline/read/change-table.ts";
 import { LogFacts, readLogChanges } from "../../../src/tools/explorer/timeline/read/log-changes.ts";
 import { SlicedRead } from "../../../src/tools/explorer/timeline/read/sliced-read.ts";
-import { MemberNames } from "../../../src/tools/history/member-names.ts";
+import { MemberNames } from "../../../src/readers/log/entries/member-names.ts";
 import { sourceOf } from "../../../src/readers/log/log-source.ts";
 import { readLog } from "../../../src/tools/history/test-support/read-log.ts";
 import { readTouching } from "../../../src/tools/history/touching-entries.ts";

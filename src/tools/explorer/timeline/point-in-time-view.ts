@@ -9,11 +9,11 @@ import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.ts
 import { historyOf } from "../../../recovery/verdict/rules/own-files.ts";
 import { readDatabasePoint } from "../../../storage/data-directory/database-facts.ts";
 import { reachFrom } from "../../../storage/wal/index-ranges.ts";
-import { indexAtTime } from "../../history/index-at-time.ts";
+import { indexAtTime } from "../../../readers/log/times/index-at-time.ts";
 import { readKeyHistory } from "../../history/key-history.ts";
 import { writeLog } from "../../history/log-lines.ts";
 import type { LogSource } from "../../../readers/log/log-source.ts";
-import { isRejected, type Marks } from "../../history/outcomes/marks.ts";
+import { isRejected, type Marks } from "../../../readers/log/inference/marks.ts";
 import type { SourceFiles } from "../data-source.ts";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";
 import {

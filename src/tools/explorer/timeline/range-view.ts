@@ -3,7 +3,7 @@
  * open`, and builds the commands that undo them. The web page requests this as the view `range`.
  */
 import { escapeLine } from "../../../base/display/control-characters.ts";
-import { isOpen } from "../../history/outcomes/marks.ts";
+import { isOpen } from "../../../readers/log/inference/marks.ts";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";
 import { nameOf } from "../name.ts";
 import { outcomeView } from "../request-view.ts";

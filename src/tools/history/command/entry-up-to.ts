@@ -58,7 +58,7 @@ export async function entryUpTo(
 
   // The entries up to `low` are certainly earlier, and the entries after `high` are later.
   const { HistoryError } = await import("../errors.ts");
-  const { indexAtTime } = await import("../index-at-time.ts");
+  const { indexAtTime } = await import("../../../readers/log/times/index-at-time.ts");
   const bounds = await indexAtTime({ ...platform, timesOf: fileTimes }, walDir, ms);
   const { low, high, uncertainSince = 0 } = bounds;
   if (low === high && (low > 0 || use === "range start")) return low;

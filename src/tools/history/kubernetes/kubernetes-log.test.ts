@@ -11,7 +11,7 @@ import {
   storedObject,
   type Fields,
 } from "../../../readers/kubernetes/test-support/stored-object.ts";
-import { indexAtTime } from "../index-at-time.ts";
+import { indexAtTime } from "../../../readers/log/times/index-at-time.ts";
 import type { LogDependencies } from "../log-lines.ts";
 import { sourceOf } from "../../../readers/log/log-source.ts";
 import { readLog } from "../test-support/read-log.ts";

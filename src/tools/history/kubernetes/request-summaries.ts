@@ -20,7 +20,7 @@ import {
 } from "../../../readers/kubernetes/object-facts.ts";
 import { objectAtKey, type ObjectName } from "../../../readers/kubernetes/object-keys.ts";
 import type { TimeBounds } from "../../../readers/log/time-text.ts";
-import { apiWriteOf } from "./api-write.ts";
+import { apiWriteOf } from "../../../readers/kubernetes/api-write.ts";
 
 /** When this many keys are remembered, they are all forgotten to save memory. */
 const REMEMBERED_KEYS_MAX = 100_000;

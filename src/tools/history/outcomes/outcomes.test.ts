@@ -33,7 +33,7 @@ import { listSegments } from "../../../storage/wal/segment-files.ts";
 import { readKeyHistory } from "../key-history.ts";
 import { sourceOf, type LogSource } from "../../../readers/log/log-source.ts";
 import { readLog } from "../test-support/read-log.ts";
-import { isOpen, type Mark } from "./marks.ts";
+import { isOpen, type Mark } from "../../../readers/log/inference/marks.ts";
 import { readOutcomes, type OutcomeOptions, type Outcomes } from "./read-outcomes.ts";
 
 const SEEDS = process.env["WALNUT_CASES"] === "all" ? 100 : 8;

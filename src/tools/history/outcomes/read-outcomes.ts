@@ -35,9 +35,9 @@ import {
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { EntryFilter, type FilterOptions } from "../entry-filter.ts";
 import type { LogSource } from "../../../readers/log/log-source.ts";
-import { Admission } from "./admission.ts";
-import { KnownState } from "./known-state.ts";
-import { isOpen, type Mark, Marks } from "./marks.ts";
+import { Admission } from "../../../readers/log/inference/admission.ts";
+import { KnownState } from "../../../readers/log/inference/known-state.ts";
+import { isOpen, type Mark, Marks } from "../../../readers/log/inference/marks.ts";
 
 /** A larger replay takes more than a few seconds, so it is done only with `isThorough`. */
 const REPLAYED_ENTRIES_MAX = 200_000;

@@ -2,13 +2,9 @@
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { intervalOfKey } from "../../../base/key-ranges.ts";
 import { type LogDependencies, type LogOptions, writeLog } from "../log-lines.ts";
-import type { TimeText } from "../../../readers/log/time-text.ts";
+import { UTC } from "../../../readers/log/test-support/utc.ts";
 
-/** Universal time. */
-export const UTC: TimeText = {
-  local: (ms) => new Date(ms).toISOString().slice(0, 19).replace("T", " "),
-  iso: (ms) => new Date(ms).toISOString(),
-};
+export { UTC };
 
 export interface ReadLog {
   readonly lines: readonly string[];

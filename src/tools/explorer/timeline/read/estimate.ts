@@ -31,7 +31,7 @@ import {
   MISSING_KEY,
   requiredBy,
 } from "../../../../recovery/inference/compares.ts";
-import { isRejected, outcomeOf, type Mark } from "../../../history/outcomes/marks.ts";
+import { isRejected, outcomeOf, type Mark } from "../../../../readers/log/inference/marks.ts";
 import { ANY_VALUE, Change, commonPrefix, type Effect, shownKeyOf } from "./change.ts";
 import type { LiveKeys } from "./live-keys.ts";
 

@@ -22,11 +22,11 @@ import type { EntryFields } from "../../../../storage/wal/format/entry-fields.ts
 import { ReplacedEntries } from "../../../../storage/wal/history/replaced-entries.ts";
 import type { IndexRange } from "../../../../storage/wal/index-ranges.ts";
 import type { SegmentName } from "../../../../storage/wal/segment-names.ts";
-import { EntryTimes } from "../../../history/entry-times.ts";
-import { FileDates } from "../../../history/file-dates.ts";
+import { EntryTimes } from "../../../../readers/log/times/entry-times.ts";
+import { FileDates } from "../../../../readers/log/times/file-dates.ts";
 import type { LogSource } from "../../../../readers/log/log-source.ts";
-import type { MemberNames } from "../../../history/member-names.ts";
-import { Admission } from "../../../history/outcomes/admission.ts";
+import type { MemberNames } from "../../../../readers/log/entries/member-names.ts";
+import { Admission } from "../../../../readers/log/inference/admission.ts";
 import type { ExplorerDependencies } from "../../dependencies.ts";
 import type { DamageView } from "../views.ts";
 import type { ChangeTable } from "./change-table.ts";

@@ -7,25 +7,24 @@
  *
  * - The request ID has the start time of the etcd process (`request-times.ts`).
  * - The segments and the `.snap` files have modification times (`file-dates.ts`).
- * - An archive, which is a copy of the log, records when the entries arrived
- *   (`readers/log/arrivals.ts`).
- * - Kubernetes writes times into its objects (`kubernetes/object-times.ts`).
+ * - An archive, which is a copy of the log, records when the entries arrived (`../arrivals.ts`).
+ * - Kubernetes writes times into its objects (`object-times.ts`).
  * - If the log is followed while it grows, an entry has appeared between two polls.
  */
-import type { Clock } from "../../base/platform/clock.ts";
-import type { Disk } from "../../base/platform/disk.ts";
-import { EntryParts } from "../../base/proto/entry-parts.ts";
-import { EntryType } from "../../base/proto/raft.ts";
-import { IgnoringReceiver, LogReader } from "../../storage/wal/follow/log-reader.ts";
-import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
-import type { SegmentName } from "../../storage/wal/segment-names.ts";
-import { Arrivals } from "../../readers/log/arrivals.ts";
+import type { Clock } from "../../../base/platform/clock.ts";
+import type { Disk } from "../../../base/platform/disk.ts";
+import { EntryParts } from "../../../base/proto/entry-parts.ts";
+import { EntryType } from "../../../base/proto/raft.ts";
+import { IgnoringReceiver, LogReader } from "../../../storage/wal/follow/log-reader.ts";
+import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
+import type { SegmentName } from "../../../storage/wal/segment-names.ts";
+import { Arrivals } from "../arrivals.ts";
 import type { FileDates } from "./file-dates.ts";
-import type { ObjectTimes } from "./kubernetes/object-times.ts";
-import { StampReader } from "./kubernetes/read-stamps.ts";
-import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
+import type { ObjectTimes } from "./object-times.ts";
+import { StampReader } from "./read-stamps.ts";
+import { sourceOf, type LogSource } from "../log-source.ts";
 import { RequestTimes } from "./request-times.ts";
-import type { TimeBounds } from "../../readers/log/time-text.ts";
+import type { TimeBounds } from "../time-text.ts";
 
 /** The tolerated difference between the clocks of the members and of the machine with the files. */
 export const CLOCK_DIFFERENCE_MS = 60_000;

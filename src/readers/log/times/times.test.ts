@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EntryParts } from "../../base/proto/entry-parts.ts";
-import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
-import { encodeV2Request, makeV2Request } from "../../base/proto/v2-request.ts";
+import { EntryParts } from "../../../base/proto/entry-parts.ts";
+import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
+import { encodeV2Request, makeV2Request } from "../../../base/proto/v2-request.ts";
 import { dateSegments } from "./file-dates.ts";
 import { RequestTimes } from "./request-times.ts";
-import { UTC } from "./test-support/read-log.ts";
-import { describeTime, timeJson } from "../../readers/log/time-text.ts";
+import { UTC } from "../test-support/utc.ts";
+import { describeTime, timeJson } from "../time-text.ts";
 
 const START = Date.UTC(2026, 11, 21, 14);
 const MEMBER = 0x694dn << 48n;

@@ -13,12 +13,12 @@
  *
  * All times are in milliseconds since 1970.
  */
-import type { Disk } from "../../base/platform/disk.ts";
-import { joinPath } from "../../base/platform/paths.ts";
-import { parseSnapshotName } from "../../storage/snap/format.ts";
-import { listSegments } from "../../storage/wal/segment-files.ts";
-import type { SegmentName } from "../../storage/wal/segment-names.ts";
-import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
+import type { Disk } from "../../../base/platform/disk.ts";
+import { joinPath } from "../../../base/platform/paths.ts";
+import { parseSnapshotName } from "../../../storage/snap/format.ts";
+import { listSegments } from "../../../storage/wal/segment-files.ts";
+import type { SegmentName } from "../../../storage/wal/segment-names.ts";
+import { sourceOf, type LogSource } from "../log-source.ts";
 
 /** A smaller difference between two times is no evidence, because file systems round times. */
 const ROUNDING_MS = 100;

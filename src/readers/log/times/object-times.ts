@@ -16,7 +16,7 @@
  * 3. If two remaining stamps contradict the order of the log, the first gives no lower bound, and
  *    the second gives no upper bound. The bounds then cover both clocks.
  */
-import type { TimeBounds } from "../../../readers/log/time-text.ts";
+import type { TimeBounds } from "../time-text.ts";
 
 /** The newest time in the object of an entry. */
 export interface Stamp {

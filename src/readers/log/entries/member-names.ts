@@ -6,19 +6,19 @@
  * The full IDs and the names come from the newest `.snap` file, and from the membership changes in
  * the log while it is read.
  */
-import { CodedError } from "../../base/errors.ts";
-import { publishedAttributes } from "../../storage/membership/logged-members.ts";
-import { decodeChangeContext, memberIdText } from "../../storage/membership/member.ts";
-import { readMembership } from "../../storage/membership/stored-members.ts";
-import { tableOf, withDatabaseFile } from "../../storage/data-directory/database-file.ts";
-import type { Clock } from "../../base/platform/clock.ts";
-import type { Disk } from "../../base/platform/disk.ts";
-import type { Log } from "../../base/platform/log.ts";
-import type { EntryParts } from "../../base/proto/entry-parts.ts";
-import { ConfChangeType, decodeConfChange } from "../../base/proto/raft.ts";
-import { SnapshotStore } from "../../storage/snap/snapshot-store.ts";
-import { decodeV2Store } from "../../storage/snap/v2-store.ts";
-import type { LogSource } from "../../readers/log/log-source.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { publishedAttributes } from "../../../storage/membership/logged-members.ts";
+import { decodeChangeContext, memberIdText } from "../../../storage/membership/member.ts";
+import { readMembership } from "../../../storage/membership/stored-members.ts";
+import { tableOf, withDatabaseFile } from "../../../storage/data-directory/database-file.ts";
+import type { Clock } from "../../../base/platform/clock.ts";
+import type { Disk } from "../../../base/platform/disk.ts";
+import type { Log } from "../../../base/platform/log.ts";
+import type { EntryParts } from "../../../base/proto/entry-parts.ts";
+import { ConfChangeType, decodeConfChange } from "../../../base/proto/raft.ts";
+import { SnapshotStore } from "../../../storage/snap/snapshot-store.ts";
+import { decodeV2Store } from "../../../storage/snap/v2-store.ts";
+import type { LogSource } from "../log-source.ts";
 
 interface NamedMember {
   readonly id: bigint;

@@ -16,9 +16,9 @@ import { IgnoringReceiver, LogReader } from "../../../storage/wal/follow/log-rea
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { listSegments } from "../../../storage/wal/segment-files.ts";
 import type { SegmentName } from "../../../storage/wal/segment-names.ts";
-import { newestTime, readObjectFacts } from "../../../readers/kubernetes/object-facts.ts";
-import type { RequestTimes } from "../request-times.ts";
-import { apiWriteOf } from "./api-write.ts";
+import { newestTime, readObjectFacts } from "../../kubernetes/object-facts.ts";
+import type { RequestTimes } from "./request-times.ts";
+import { apiWriteOf } from "../../kubernetes/api-write.ts";
 import { ObjectTimes, type Stamp } from "./object-times.ts";
 
 /**
@@ -126,7 +126,7 @@ class StampCollector extends IgnoringReceiver {
     if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
     this.#requestTimes.read(this.#parts, bytes);
     // The source `clock` means that Walnut has put the exact time into the request's ID
-    // (`../request-times.ts`). Such an entry needs no stamp.
+    // (`request-times.ts`). Such an entry needs no stamp.
     if (this.#requestTimes.source === "clock") return;
 
     const written = maybeWrittenValue(this.#parts, bytes, dataStart, dataEnd);

@@ -4,12 +4,12 @@
  * condition that the key still has the mod revision that the API server has read. Its `failure`
  * branch at most reads.
  */
-import { equalBytes } from "../../../base/binary/bytes.ts";
+import { equalBytes } from "../../base/binary/bytes.ts";
 import {
   Compare_CompareResult as CompareResult,
   type PutRequest,
   type TxnRequest,
-} from "../../../base/proto/generated/etcdserverpb/kv.ts";
+} from "../../base/proto/generated/etcdserverpb/kv.ts";
 
 export type ApiWrite =
   | { readonly verb: "create" | "update"; readonly key: Uint8Array; readonly put: PutRequest }

@@ -19,7 +19,7 @@
  * milliseconds have passed, and their counter then begins again near 0. etcd's IDs grow by 1 for
  * each request.
  */
-import { type EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
+import { type EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
 
 /**
  * How a process makes its IDs: Walnut reads the `clock`, and etcd increments a `counter`. An

@@ -16,7 +16,7 @@
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
 import { EntryType } from "../../../base/proto/raft.ts";
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
-import { RequestTimes, type TimeSource } from "../request-times.ts";
+import { RequestTimes, type TimeSource } from "../times/request-times.ts";
 import { AdmissionTables, isAuthKind } from "./admission-tables.ts";
 import type { KnownState } from "./known-state.ts";
 import { Marks, type Mark } from "./marks.ts";
@@ -69,7 +69,7 @@ export class Admission {
 
   /**
    * For each member whose process started before the log begins, whether its request IDs show that
-   * the process is Walnut (`../request-times.ts`).
+   * the process is Walnut (`../times/request-times.ts`).
    */
   get senders(): ReadonlyMap<number, TimeSource> {
     return this.#senders.sources();

@@ -2,18 +2,18 @@
  * Finds the last entry of a log that was written up to a given time. Commands such as `walnut undo`
  * need it when the user gives a time instead of an index.
  */
-import { EntryParts } from "../../base/proto/entry-parts.ts";
-import { EntryType } from "../../base/proto/raft.ts";
+import { EntryParts } from "../../../base/proto/entry-parts.ts";
+import { EntryType } from "../../../base/proto/raft.ts";
 import {
   IgnoringReceiver,
   LogReader,
   type ReadPosition,
-} from "../../storage/wal/follow/log-reader.ts";
-import type { SegmentName } from "../../storage/wal/segment-names.ts";
-import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
+} from "../../../storage/wal/follow/log-reader.ts";
+import type { SegmentName } from "../../../storage/wal/segment-names.ts";
+import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { EntryTimes } from "./entry-times.ts";
-import { FileDates } from "./file-dates.ts";
-import type { TouchingDependencies } from "./touching-entries.ts";
+import { FileDates, type ReadFileTimes } from "./file-dates.ts";
+import type { ReadDependencies } from "../../../storage/wal/reading/reader.ts";
 
 /**
  * The wanted entry is one of the entries from `low` to `high`. Both are equal if the times are
@@ -34,7 +34,7 @@ export interface IndexAtTime {
  * @throws WalError `WAL_NOT_FOUND`
  */
 export async function indexAtTime(
-  dependencies: Pick<TouchingDependencies, "disk" | "clock" | "timesOf">,
+  dependencies: ReadDependencies & { readonly timesOf: ReadFileTimes },
   walDir: string,
   ms: number,
   onProgress: (bytesRead: number, bytesTotal: number) => void = () => undefined,

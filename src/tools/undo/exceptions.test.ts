@@ -60,3 +60,22 @@ test("a whole key does not select the keys that begin with it", async () => {
     assert.deepEqual(await fixture.values(), { [key]: "old" });
   }
 });
+
+for (const age of ["young", "purged and compacted"]) {
+  test(`only deletions are undone, and each key gets the value that it lost: ${age}`, async () => {
+    const fixture = await UndoFixture.start();
+    if (age !== "young") await fixture.purge();
+    for (const key of ["a", "b", "c"]) await fixture.put(key, "old");
+    await fixture.put("a", "new");
+    const from = { index: fixture.index };
+    await fixture.put("b", "new");
+    for (const key of ["b", "c"]) await fixture.delete(key);
+    await fixture.put("c", "new");
+    const points = { from, to: { index: fixture.index } };
+    if (age !== "young") await fixture.compact();
+
+    const outcomes = await fixture.undo({ points, onlyDeletes: true });
+    assert.deepEqual(outcomes, { b: "restored", c: "newer" });
+    assert.deepEqual(await fixture.values(), { a: "new", b: "new", c: "new" });
+  });
+}

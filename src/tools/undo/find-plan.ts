@@ -8,7 +8,7 @@
  * history of the keys in a scratch store. That is the _key history_, and its revisions are called
  * _steps_ (`key-history.ts`). The old value of a key is what that store has just before the first
  * selected request that changed the key. `key-changes.ts` finds that request, which can be a later
- * request if `--except` leaves some out.
+ * request if a filter leaves some out.
  *
  * There are two ways to rebuild the history:
  *
@@ -49,7 +49,7 @@ import { MvccError } from "../../storage/mvcc/errors.ts";
 import { WalError } from "../../storage/wal/errors.ts";
 import { scanWal } from "../../storage/wal/scan.ts";
 import { withDeducedHistory } from "./deduced/deduce.ts";
-import { type Exceptions, withExceptions } from "./exceptions.ts";
+import { type ChangeFilter, withExceptions } from "./exceptions.ts";
 import { findNamespaceDeletion } from "./kubernetes/namespace-deletion.ts";
 import { Plan, type Gap } from "./plan.ts";
 import { isOldEnough, withReplayedHistory } from "./replayed-history.ts";
@@ -62,14 +62,12 @@ import {
   type KeyHistory,
 } from "./key-history.ts";
 
-export interface PlanOptions extends Sources {
+export interface PlanOptions extends Sources, ChangeFilter {
   /**
    * The first and the last request to undo, each as an index or a revision. If they are undefined,
    * the last deletion of `namespace` is undone.
    */
   readonly points: Points | undefined;
-  /** The requests between the points that are not undone. */
-  readonly exceptions?: Exceptions | undefined;
   /** Limits the plan to the keys that begin with these bytes. */
   readonly prefix?: Uint8Array | undefined;
   /** Whether `prefix` is a whole key, so that longer keys are left out. */
@@ -296,7 +294,7 @@ class PlanSearch {
     located: LocatedRequests | undefined,
     gap: Gap | undefined,
   ): Promise<void> {
-    const { namespace: name, exceptions, isWholeKey = false } = this.#options;
+    const { namespace: name, isWholeKey = false } = this.#options;
     const prefix = this.#prefix;
 
     let requests = located;
@@ -308,9 +306,7 @@ class PlanSearch {
       requests = requestsOfSteps(keyHistory, deletion.steps);
       root = deletion.root;
     }
-    if (exceptions !== undefined) {
-      requests = { ...requests, steps: withExceptions(keyHistory, requests.steps, exceptions) };
-    }
+    requests = { ...requests, steps: withExceptions(keyHistory, requests.steps, this.#options) };
 
     const namespace = name === undefined ? undefined : { name, root };
     const plan = new Plan(keyHistory, requests, { prefix, isWholeKey, namespace }, gap);

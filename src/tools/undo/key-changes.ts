@@ -104,15 +104,16 @@ function* keyStepsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Genera
 function* lastRunsIn(
   store: Store,
   steps: Steps,
-  isExcepted: (step: number) => boolean,
+  isExcepted: (row: HistoryRow) => boolean,
   isWanted: KeyPredicate,
 ): Generator<KeySteps> {
   const runsByKey = new Map<string, { first: number; last: number; hasEnded: boolean }>();
-  for (const { step, key } of rowsIn(store, steps)) {
+  for (const row of rowsIn(store, steps)) {
+    const { step, key } = row;
     if (!isWanted(key) || isIgnored(steps, step)) continue;
     const keyText = latin1FromBytes(key);
     const run = runsByKey.get(keyText);
-    if (isExcepted(step)) {
+    if (isExcepted(row)) {
       if (run !== undefined) run.hasEnded = true;
     } else if (run === undefined || run.hasEnded) {
       runsByKey.set(keyText, { first: step, last: step, hasEnded: false });

@@ -77,8 +77,8 @@ export interface Steps {
   readonly last: number;
   /** Steps that are ignored, because it is not known whether they belong to the selected requests. */
   readonly ignored?: Steps;
-  /** Whether `--except` excludes a step from the undo. A key keeps the change of such a step. */
-  readonly isExcepted?: (step: number) => boolean;
+  /** Whether a filter leaves a change out of the undo, so that its key keeps it (`exceptions.ts`). */
+  readonly isExcepted?: (row: HistoryRow) => boolean;
 }
 
 /** The selected requests, as they were found in a key history. */

@@ -32,7 +32,7 @@ test("the command that a plan prints keeps its exceptions and its key, and a ser
 
   const url = server.clientUrls[0]!;
   const refused = await runWalnut("undo", url, ...range, "--except=rev:6");
-  assert.match(refused.stderr, /--except needs each change of the range/);
+  assert.match(refused.stderr, /--except and --only-deletes need each change of the range/);
   const written = await runWalnut("undo", url, ...range, "--only-key=a", `--endpoints=${url}`);
   assert.match(written.stdout, /^1 key restored/m, written.stderr);
   assert.deepEqual([await server.client.get("a"), await server.client.get("a1")], ["old", "new"]);
@@ -48,6 +48,7 @@ test("a selection that could mean something else is rejected", () => {
     [{ except: "rev:9-7" }, /ascending order/],
     [{ except: "rev:6-8,8" }, /ascending order/],
     [{ onlyKey: "" }, /is empty/],
+    [{ onlyUser: "" }, /is empty/],
     [{ onlyKeyHex: "6" }, /two hexadecimal digits/],
     [{ onlyKey: "a", prefix: "a" }, /only one of/],
   ] as const) {

@@ -50,6 +50,8 @@ export const UNDO_ENTRY = {
     "--prefix <prefix>": "only keys with this prefix",
     "--only-key <key>": "only this key",
     "--only-key-hex <digits>": "only the key with these bytes, for one that is not text",
+    "--only-user <name>": "only the requests of this user, as `walnut log` names it",
+    "--only-deletes": "only the deletions of keys; all puts stay",
     "--namespace <name>": {
       help: "only this Kubernetes namespace and its volumes; if no request is given, undo the last deletion of the namespace",
       parse: checkNamespace,

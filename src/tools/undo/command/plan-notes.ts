@@ -34,7 +34,8 @@ export function gapNotes(plan: UndoPlan, counts: PlanCounts, request: UndoReques
   const beginsInGap = from.index === undefined && backup !== undefined;
   if (isIncomplete && beginsInGap) {
     const points = { from: { revision: backup.revision + 1 }, to: { index: firstIndex - 1 } };
-    const command = commandOf({ ...request, isSingle: false, points, except: undefined });
+    const allRequests = { except: undefined, onlyUser: undefined };
+    const command = commandOf({ ...request, ...allRequests, isSingle: false, points });
     notes.push(
       `the requests before ${logStart}, are not known one by one. This lists all changes between the backup and the log:\n  ${command}`,
     );
@@ -67,6 +68,8 @@ export function warningNote({ kind, key }: Warning, request: UndoRequest): strin
         prefix: undefined,
         onlyKey: undefined,
         onlyKeyHex: undefined,
+        onlyUser: undefined,
+        onlyDeletes: false,
         except: undefined,
         points: undefined,
         namespace: textFromUtf8(key).split("/").at(-1),

@@ -170,12 +170,15 @@ export class UndoReport {
   /** Says in one line what the requests have changed. */
   #planSummary(): string {
     const { from, to, rejection, isIncomplete } = this.#plan;
-    const { isSingle, prefix, onlyKey, onlyKeyHex, except, namespace } = this.#request;
+    const { isSingle, prefix, onlyKey, onlyKeyHex, onlyUser, onlyDeletes, except, namespace } =
+      this.#request;
     const name = isSingle ? positionText(from) : `${positionText(from)} to ${positionText(to)}`;
     if (this.#hasNothingToUndo) {
       if (isSingle && rejection !== undefined) return `${name} was rejected: ${rejection.detail}`;
       if (isIncomplete) return `${name} changed no keys that are still known`;
-      const isNarrowed = (prefix ?? onlyKey ?? onlyKeyHex ?? except ?? namespace) !== undefined;
+      const isNarrowed =
+        onlyDeletes === true ||
+        (prefix ?? onlyKey ?? onlyKeyHex ?? onlyUser ?? except ?? namespace) !== undefined;
       return `${name} changed no keys${isNarrowed ? " that match" : ""}`;
     }
 

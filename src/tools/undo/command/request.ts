@@ -70,6 +70,8 @@ export function commandOf(request: UndoRequest): string {
   addFlag("prefix", request.prefix);
   addFlag("only-key", request.onlyKey);
   addFlag("only-key-hex", request.onlyKeyHex);
+  addFlag("only-user", request.onlyUser);
+  if (request.onlyDeletes === true) words.push("--only-deletes");
   addFlag("namespace", request.namespace);
   addFlag("base", request.base);
   addFlag("wal-dir", request.walDir);

@@ -12,6 +12,8 @@ export interface SelectionFlags {
   readonly prefix?: string | undefined;
   readonly onlyKey?: string | undefined;
   readonly onlyKeyHex?: string | undefined;
+  readonly onlyUser?: string | undefined;
+  readonly onlyDeletes?: boolean;
 }
 
 /** The same flags after they were parsed. */
@@ -22,6 +24,7 @@ export interface Selection {
   readonly prefix: Uint8Array;
   /** Whether `prefix` is a whole key, so that longer keys are left out. */
   readonly isWholeKey: boolean;
+  readonly onlyDeletes: boolean;
 }
 
 /** Ends the command with an error about its arguments. */
@@ -40,11 +43,14 @@ export function selectionOf(
   from: Point | undefined,
   reject: Reject,
 ): Selection {
-  const { except, prefix, onlyKey, onlyKeyHex } = flags;
+  const { except, prefix, onlyKey, onlyKeyHex, onlyUser, onlyDeletes = false } = flags;
   const keyFlagCount = [prefix, onlyKey, onlyKeyHex].filter((value) => value !== undefined).length;
   if (keyFlagCount > 1) reject("give only one of --prefix, --only-key and --only-key-hex");
   if (onlyKey === "") {
     reject("--only-key is empty: give a key, or leave the flag out to undo all keys");
+  }
+  if (onlyUser === "") {
+    reject("--only-user is empty: give a name, or leave the flag out to undo all users' requests");
   }
   if (onlyKeyHex !== undefined && !/^(?:[\da-f]{2})+$/i.test(onlyKeyHex)) {
     reject("--only-key-hex needs two hexadecimal digits for each byte of the key, such as 6b6579");
@@ -57,6 +63,7 @@ export function selectionOf(
         ? utf8FromText(onlyKey ?? prefix ?? "")
         : Uint8Array.fromHex(onlyKeyHex),
     isWholeKey: onlyKey !== undefined || onlyKeyHex !== undefined,
+    onlyDeletes,
   };
 }
 

@@ -89,7 +89,14 @@ function checkPointFlags({ reject }: OwnContext, flags: UndoFlags): void {
 
 /** Rejects the flags that need a log, which a server does not give to its clients. */
 function checkServerFlags({ reject }: OwnContext, url: string, flags: UndoFlags): void {
-  const logFlags = [flags.index, flags.namespace, flags.base, flags.walDir, flags.timeline];
+  const logFlags = [
+    flags.index,
+    flags.namespace,
+    flags.base,
+    flags.walDir,
+    flags.timeline,
+    flags.onlyUser,
+  ];
   const points = [flags.from, flags.to].filter((point) => point !== undefined && point !== "end");
   const needsLog =
     logFlags.some((value) => value !== undefined) || points.some(({ kind }) => kind !== "revision");
@@ -98,9 +105,9 @@ function checkServerFlags({ reject }: OwnContext, url: string, flags: UndoFlags)
       `${url} is a server, which knows only revisions: use --revision N or --from rev:N --to rev:M, or name a data directory or a backup`,
     );
   }
-  if (flags.except !== undefined) {
+  if (flags.except !== undefined || flags.onlyDeletes === true) {
     reject(
-      "--except needs each change of the range: name a data directory, a snapshot or a backup as the source",
+      "--except and --only-deletes need each change of the range: name a data directory, a snapshot or a backup as the source",
     );
   }
 }

@@ -47,7 +47,15 @@ const API_TEXTS = [
 export type Selection = Partial<
   Pick<
     PlanOptions,
-    "points" | "exceptions" | "prefix" | "isWholeKey" | "namespace" | "base" | "onProgress"
+    | "points"
+    | "exceptions"
+    | "isOfUser"
+    | "onlyDeletes"
+    | "prefix"
+    | "isWholeKey"
+    | "namespace"
+    | "base"
+    | "onProgress"
   >
 >;
 

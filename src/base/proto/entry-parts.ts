@@ -26,9 +26,10 @@ export const RequestField = {
 
 const ID_FIELD = 1;
 const HEADER_FIELD = 100;
-/** The tags of the fields `ID` and `username` in a request's header. */
+/** The tags of the fields `ID`, `username` and `certificate_name` in a request's header. */
 const TAG_HEADER_ID = 0x08;
 const TAG_HEADER_USERNAME = 0x12;
+const TAG_HEADER_CERTIFICATE_NAME = (1_000 << 3) | 2;
 
 /**
  * The first byte of a v2 request. If field 2 of an entry begins with this byte, it contains a v2
@@ -56,6 +57,12 @@ export class EntryParts {
   /** The user's name is `data[userStart, userEnd)`. It is empty without authentication. */
   userStart = 0;
   userEnd = 0;
+  /**
+   * The name in the client's verified certificate is `data[certificateStart, certificateEnd)`. Only
+   * Walnut writes it, and only without authentication. It grants nothing.
+   */
+  certificateStart = 0;
+  certificateEnd = 0;
 
   /** The input, its end, and the offset of the next byte. */
   #data: Uint8Array = new Uint8Array(0);
@@ -80,6 +87,8 @@ export class EntryParts {
     this.idLow = 0;
     this.userStart = 0;
     this.userEnd = 0;
+    this.certificateStart = 0;
+    this.certificateEnd = 0;
 
     // The wire types are literals here: 0 is a varint, and 2 is a length-delimited value.
     while (this.#offset < to) {
@@ -141,6 +150,9 @@ export class EntryParts {
       if (tag === TAG_HEADER_USERNAME) {
         this.userStart = this.#offset;
         this.userEnd = this.#offset + length;
+      } else if (tag === TAG_HEADER_CERTIFICATE_NAME) {
+        this.certificateStart = this.#offset;
+        this.certificateEnd = this.#offset + length;
       }
       this.#offset += length;
     }

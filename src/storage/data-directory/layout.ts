@@ -14,6 +14,7 @@
  *     autopilot.json              what autopilot remembers (`notesPathOf`)
  *     copy-of.json                the source of a copied cluster (`copy-origin.ts`)
  *     events.json                 the member's recent events (`server/member/incidents/events-file.ts`)
+ *     outcomes/                   what each entry of the log did (`storage/outcomes/`)
  *     raise-revision              a revision bump that is still due (`revision-bumps.ts`)
  *     raises.json                 the revision bumps that were made (`revision-bumps.ts`)
  *
@@ -28,6 +29,7 @@ import { baseName, joinPath, parentPath } from "../../base/platform/paths.ts";
 
 /** The names of the directories inside a data directory, and of the database file. */
 export const PART_NAMES = { member: "member", wal: "wal", snap: "snap", db: "db" } as const;
+const OUTCOMES_NAME = "outcomes";
 
 /** The paths of a data directory's parts, whether they exist or not. */
 export interface Layout {
@@ -36,6 +38,8 @@ export interface Layout {
   readonly walDir: string;
   readonly snapDir: string;
   readonly dbPath: string;
+  /** The record of outcomes. It stays in `member` even if the log has a directory of its own. */
+  readonly outcomesDir: string;
 }
 
 /**
@@ -78,5 +82,7 @@ function makeLayout(
   walDir = joinPath(memberDir, PART_NAMES.wal),
 ): Layout {
   const snapDir = joinPath(memberDir, PART_NAMES.snap);
-  return { dataDir, memberDir, walDir, snapDir, dbPath: joinPath(snapDir, PART_NAMES.db) };
+  const dbPath = joinPath(snapDir, PART_NAMES.db);
+  const outcomesDir = joinPath(memberDir, OUTCOMES_NAME);
+  return { dataDir, memberDir, walDir, snapDir, dbPath, outcomesDir };
 }

@@ -1,0 +1,59 @@
+/**
+ * `log`, `history`, `undo` and the Timeline say nothing wrong about a member of real etcd that has
+ * purged its log and compacted its history, and they know most of what Kubernetes has done.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { until } from "../../../../src/base/test-support/until.ts";
+import { CHEAP_PASSWORDS } from "../../../support/auth.ts";
+import { etcd, skipReason } from "../../../support/binaries.ts";
+import { CommandRunner } from "../../../support/command-runner.ts";
+import { directoryCount } from "../../../support/log-roles.ts";
+import { chooseSeed } from "../../../support/random.ts";
+import { TestServers } from "../../../support/servers.ts";
+import { ageMember, segmentsOf, SHAPES } from "./aged-member.ts";
+import { checkTools } from "./statements.ts";
+
+const FLAGS = ["--heartbeat-interval=10", "--election-timeout=100", ...CHEAP_PASSWORDS];
+
+const firstSeed = chooseSeed(process.env["WALNUT_SEED"]);
+for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
+  for (const shape of SHAPES) {
+    const title = `the tools agree with etcd on ${shape} writes, WALNUT_SEED=${seed}`;
+    test(title, { skip: skipReason() }, async (t) => {
+      const servers = TestServers.for(t);
+      const runner = new CommandRunner(servers.folder);
+      t.after(() => runner.close());
+      const config = await servers.memberConfig();
+      const { dataDir } = config;
+
+      const young = await servers.start(etcd("newest"), config, {
+        snapshotCount: 20,
+        flags: FLAGS,
+      });
+      const url = `http://${young.address}`;
+      const run = await ageMember({ url, dataDir, fillerBytes: 1_400_000 }, shape, seed);
+      await young.stop();
+
+      const aged = await servers.start(etcd("newest"), config, {
+        flags: [...FLAGS, "--max-wals=1"],
+      });
+      await until(() => segmentsOf(dataDir).length === 1, "the purge");
+      await aged.stop();
+
+      // etcd logs the expiry of a lease as a revocation by root.
+      const truths = run.truths.map((truth) =>
+        truth.path === "lease/revoke" ? { ...truth, user: undefined } : truth,
+      );
+      await checkTools(
+        t,
+        "on etcd's log",
+        { ...run, truths, runner, source: [dataDir] },
+        (tally) => {
+          tally.assertNothingWrong();
+          if (shape === "kubernetes") assert.ok(tally.knownShare >= 0.8, String(tally));
+        },
+      );
+    });
+  }
+}

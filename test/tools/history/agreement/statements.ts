@@ -53,6 +53,9 @@ interface UndoLine {
 
 const TOOLS = { log: askLog, history: askHistory, undo: askUndo, Timeline: askTimeline };
 
+/** `WALNUT_TOOLS=log,undo` asks only those. */
+const ASKED_TOOLS = process.env["WALNUT_TOOLS"]?.split(",") ?? Object.keys(TOOLS);
+
 /** Runs a subtest for each tool, in which `check` gets the tally of that tool's statements. */
 export async function checkTools(
   t: TestContext,
@@ -61,6 +64,7 @@ export async function checkTools(
   check: (tally: Tally) => void,
 ): Promise<void> {
   for (const [tool, ask] of Object.entries(TOOLS)) {
+    if (!ASKED_TOOLS.includes(tool)) continue;
     await t.test(`${tool}, ${title}`, async (subtest) => {
       const tally = new Tally();
       await ask(subject, tally);

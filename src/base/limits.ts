@@ -274,3 +274,9 @@ invariant(
   BYTES_IN_FLIGHT_MAX + REQUEST_BYTES_MAX < STREAM_BYTES_MAX,
   "the entries in flight fit into that queue",
 );
+
+/** The most bytes of a file that one call of the service Log returns. */
+export const LOG_READ_BYTES_MAX = kibibytes(512);
+
+/** The longest time for which the service Log holds a listing back until there is a new entry. */
+export const LOG_WAIT_MS = 1_000;

@@ -37,6 +37,7 @@ export class CurrentMember {
       leases: forwardTo(() => this.#member.leases),
       cluster: forwardTo(() => this.#member.cluster),
       maintenance: forwardTo(() => this.#member.maintenance),
+      files: forwardTo(() => this.#member.files),
       auth: forwardTo(() => this.#member.auth),
       access: forwardTo(() => this.#member.access),
       requests: forwardTo(() => this.#member.requests),

@@ -89,9 +89,10 @@ export interface OwnCommand extends BaseCommand {
    *
    * - `backup`: the backup of `--cluster-dir`. Its URL becomes the argument.
    * - `backup or cluster`: the same if there is such a backup. Otherwise the code gets no argument.
+   * - `log`: the same, but otherwise, or with `--endpoints` or `--follow`, the word `cluster:`.
    * - `cluster`: the cluster that the flags and variables name. Its URLs become `--endpoints`.
    */
-  readonly withoutSource?: "backup" | "backup or cluster" | "cluster";
+  readonly withoutSource?: "backup" | "backup or cluster" | "log" | "cluster";
   /** The exit code if the command line is wrong or the code throws. The default is 1. */
   readonly exitCodeOfFailure?: number;
   /**

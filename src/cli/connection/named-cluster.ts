@@ -30,12 +30,15 @@ export interface ClusterNameFlags {
  */
 export async function maybeNamedEndpoints(flags: ClusterNameFlags): Promise<string | undefined> {
   if (flags.endpoints !== undefined) return parseEndpoints(flags.endpoints).join(",");
+  if (!namesCluster(flags)) return undefined;
 
-  const io = processIo();
-  const hasVariable = ENDPOINT_VARIABLES.some((name) => io.env[name]);
-  const hasClusterDir = maybeClusterDir(flags.clusterDir, io.env) !== undefined;
-  if (!hasVariable && !hasClusterDir) return undefined;
-
-  const { endpoints } = await resolveGlobals({ ...flags }, io);
+  const { endpoints } = await resolveGlobals({ ...flags }, processIo());
   return endpoints.join(",");
+}
+
+/** Whether a flag or a variable names a cluster. */
+export function namesCluster({ endpoints, clusterDir }: ClusterNameFlags): boolean {
+  const { env } = processIo();
+  if (endpoints !== undefined || ENDPOINT_VARIABLES.some((name) => env[name])) return true;
+  return maybeClusterDir(clusterDir, env) !== undefined;
 }

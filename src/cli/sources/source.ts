@@ -16,8 +16,9 @@ import { dataDirsNear } from "../../storage/data-directory/nearby.ts";
 import type { DatabaseLocation } from "../../readers/database/open.ts";
 import { databaseOf, snapshotAdvice, SourceError } from "../../readers/source/source-parts.ts";
 import { findSource, type Source } from "../../readers/source/source.ts";
-import { FILES } from "../../config/cluster-dir/layout.ts";
+import { FILES, OWN_CLUSTER } from "../../config/cluster-dir/layout.ts";
 import type { Clients } from "../connection/client-flags.ts";
+import type { ClusterNameFlags } from "../connection/named-cluster.ts";
 import { note } from "../print/print.ts";
 import { noteUnapplied } from "./scope-notes.ts";
 
@@ -115,6 +116,26 @@ async function isBackupDirectory(disk: Disk, path: string): Promise<boolean> {
   const entries = await disk.list(resolve(path)).catch(() => []);
   const has = (name: string): boolean => entries.some((entry) => entry.name === name);
   return has("timelines") && has("snapshots") && !has("wal") && !has("member");
+}
+
+/**
+ * Resolves the source of a command that can read the log of a running cluster. The word `cluster:`
+ * stands for the cluster that the flags and variables name.
+ *
+ * @throws SourceError, BackupError
+ */
+export async function sourceOrClusterAt(
+  disk: Disk,
+  given: string,
+  flags: ClusterNameFlags,
+): Promise<Source> {
+  if (given !== OWN_CLUSTER) return sourceAt(disk, given);
+  const { maybeNamedEndpoints } = await import("../connection/named-cluster.ts");
+  const endpoints = await maybeNamedEndpoints(flags);
+  if (endpoints !== undefined) return { kind: "server", given: endpoints };
+  const detail =
+    "name a data directory or a backup, or a running cluster with --endpoints URL or --cluster-dir";
+  throw new SourceError("INSPECT_NOT_FOUND", detail);
 }
 
 /** Resolves the value of an optional flag, such as `--wal-dir`, without a search near it. */

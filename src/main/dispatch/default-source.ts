@@ -12,6 +12,7 @@ import {
   maybeClusterDir,
   mustClusterDir,
   OWN_BACKUP,
+  OWN_CLUSTER,
 } from "../../config/cluster-dir/layout.ts";
 import { cleanEnvironment } from "../../config/environment/environment.ts";
 import { flagsOf, type OwnCommand, type OwnContext } from "../../cli/command/command.ts";
@@ -42,6 +43,8 @@ export async function fillInSource(
     args.splice(sourcePosition, 0, OWN_BACKUP);
   } else if (withoutSource === "backup or cluster" && args.length === 0) {
     if (await hasOwnBackup(flags["clusterDir"])) args.push(OWN_BACKUP);
+  } else if (withoutSource === "log") {
+    await fillInLog(forms, args, flags, context);
   } else if (withoutSource === "cluster" && args.length === 0) {
     const { maybeNamedEndpoints } = await import("../../cli/connection/named-cluster.ts");
     flags["endpoints"] = await maybeNamedEndpoints(flags);
@@ -56,6 +59,43 @@ export async function fillInSource(
     flags["ownBackup"] = args.length > givenArgs.length ? "implied" : "named";
   }
   return args;
+}
+
+/**
+ * Puts the source of a command that reads a log before its other arguments, unless it is there. A
+ * backup reaches further back than the log of a member, so it is preferred, except where the flags
+ * ask for the running cluster.
+ */
+async function fillInLog(
+  forms: readonly string[],
+  args: string[],
+  flags: Record<string, unknown>,
+  context: OwnContext,
+): Promise<void> {
+  const hasEndpoints = flags["endpoints"] !== undefined;
+  if (args.length === forms.length) {
+    if (hasEndpoints && args[0] !== OWN_CLUSTER) {
+      context.reject(`name either ${args[0]!} or --endpoints as the source, not both`);
+    }
+    return;
+  }
+
+  const { namesCluster } = await import("../../cli/connection/named-cluster.ts");
+  const names = forms.map((form) => form.slice(1, -1));
+  if (!namesCluster(flags)) {
+    const hint =
+      args.length > 0
+        ? `without --endpoints or --cluster-dir, the first argument is the ${names[0]!}`
+        : "for a running cluster, give --endpoints or --cluster-dir";
+    context.reject(`missing required argument '${names[args.length]!}'; ${hint}`);
+  }
+  if (args.length < forms.length - 1) {
+    context.reject(`missing required argument '${names.at(-1)!}'`);
+  }
+
+  const wantsCluster = hasEndpoints || flags["follow"] === true;
+  const readsBackup = !wantsCluster && (await hasOwnBackup(flags["clusterDir"]));
+  args.unshift(readsBackup ? OWN_BACKUP : OWN_CLUSTER);
 }
 
 /**

@@ -15,6 +15,7 @@ import type { KeyWrites } from "./keys/key-writes.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import type { LoggedRequests } from "./log/logged-requests.ts";
 import type { MaintenanceRequests } from "./maintenance/maintenance-requests.ts";
+import type { StoredFiles } from "./maintenance/stored-files.ts";
 import type { PrefixQuotas } from "./quotas/prefix-quotas.ts";
 import type { OpenStreams } from "./watches/open-streams.ts";
 import type { WatchStreams } from "./watches/watch-streams.ts";
@@ -77,6 +78,8 @@ export interface MemberServices {
     | "defragment"
     | "snapshot"
   >;
+  /** What the service Log needs to serve the files of the log. */
+  readonly files: Pick<StoredFiles, "disk" | "layout" | "appliedIndex" | "logEnd">;
   readonly auth: AuthCalls;
   /** Checks the permissions for calls that have no log entry. */
   readonly access: AccessChecks;

@@ -137,6 +137,11 @@ export const MESSAGES: Readonly<Record<string, readonly FieldRow[]>> = {
   "v3lockpb.LockResponse": [["header",1,"message etcdserverpb.ResponseHeader"],["key",2,"bytes"]],
   "v3lockpb.UnlockRequest": [["key",1,"bytes"]],
   "v3lockpb.UnlockResponse": [["header",1,"message etcdserverpb.ResponseHeader"]],
+  "walnutpb.ListRequest": [["awaited_index",1,"uint64"]],
+  "walnutpb.ListResponse": [["header",1,"message etcdserverpb.ResponseHeader"],["run",2,"string"],["applied_index",3,"uint64"],["files",4,"message walnutpb.ListedFile","repeated"]],
+  "walnutpb.ListedFile": [["name",1,"string"],["size",2,"uint64"],["modified_us",3,"uint64"],["created_us",4,"uint64"],["tail",5,"bytes"]],
+  "walnutpb.ReadRequest": [["run",1,"string"],["name",2,"string"],["offset",3,"uint64"],["length",4,"uint64"]],
+  "walnutpb.ReadResponse": [["data",1,"bytes"]],
 };
 
 export const ENUMS: Readonly<Record<string, readonly EnumRow[]>> = {
@@ -206,4 +211,6 @@ export const METHODS: Readonly<Record<string, MethodRow>> = {
   "/v3electionpb.Election/Resign": ["v3electionpb.ResignRequest","v3electionpb.ResignResponse","unary"],
   "/v3lockpb.Lock/Lock": ["v3lockpb.LockRequest","v3lockpb.LockResponse","unary"],
   "/v3lockpb.Lock/Unlock": ["v3lockpb.UnlockRequest","v3lockpb.UnlockResponse","unary"],
+  "/walnutpb.Log/List": ["walnutpb.ListRequest","walnutpb.ListResponse","unary"],
+  "/walnutpb.Log/Read": ["walnutpb.ReadRequest","walnutpb.ReadResponse","unary"],
 };

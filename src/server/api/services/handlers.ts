@@ -1,7 +1,7 @@
 /**
  * The gRPC services of a member: all methods of etcd's KV, Watch, Maintenance, Lease, Cluster,
- * Auth, Lock and Election, and gRPC's own Health. This is the counterpart of etcd's package
- * `v3rpc`.
+ * Auth, Lock and Election, gRPC's own Health, and Walnut's Log. This is the counterpart of etcd's
+ * package `v3rpc`.
  *
  * The handlers are thin. They decode, validate and encode (see `request-handling.ts`), and the
  * member does the work. The JSON gateway calls the same handlers.
@@ -13,6 +13,7 @@ import { concurrencyHandlers } from "./concurrency.ts";
 import { healthHandlers } from "./health.ts";
 import { kvHandlers } from "./kv.ts";
 import { leaseHandlers } from "./lease.ts";
+import { logHandlers } from "./log.ts";
 import { maintenanceHandlers } from "./maintenance.ts";
 import type { ServiceDependencies } from "../request-handling.ts";
 import { watchHandlers } from "./watch.ts";
@@ -28,5 +29,6 @@ export function createHandlers(dependencies: ServiceDependencies): HandlerTable 
     ...authHandlers(dependencies),
     ...concurrencyHandlers(dependencies),
     ...healthHandlers(dependencies),
+    ...logHandlers(dependencies),
   ]);
 }

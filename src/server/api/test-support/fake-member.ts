@@ -66,6 +66,8 @@ import type {
   WatchStreamOptions,
   WatchStreamReceiver,
 } from "../../member/watches/watch-contract.ts";
+import { MemoryDisk } from "../../../base/platform/memory/disk.ts";
+import { layoutOf } from "../../../storage/data-directory/layout.ts";
 import { RequestError } from "../../member/errors.ts";
 import type { PeerVersions } from "../../../storage/membership/peer-transport.ts";
 
@@ -101,6 +103,12 @@ export class FakeMember implements MemberServices {
       server: SERVERS[this.ownVersion.version].release,
       cluster: this.version ?? "not_decided",
     }),
+  };
+  readonly files: MemberServices["files"] = {
+    disk: new MemoryDisk(),
+    layout: layoutOf("/data"),
+    appliedIndex: 0,
+    logEnd: () => ({ sequence: 0, offset: 0, lastIndex: 0 }),
   };
   // It serves all other calls itself.
   readonly reads = this;

@@ -1,5 +1,6 @@
 /**
- * Checks and copies the files of a running member, for autopilot and the backup.
+ * Checks and copies the files of a running member, for autopilot and the backup. It also tells the
+ * service Log where the files are, and how far they reach.
  *
  * A member works from its caches and its open files, so it may not notice that a file on the disk
  * is damaged or deleted until it restarts. These checks open the files by their names, as the next
@@ -7,12 +8,14 @@
  */
 import { kibibytes } from "../../../base/units.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
+import type { Disk } from "../../../base/platform/disk.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { Platform } from "../../../base/platform/platform.ts";
 import { BoltError } from "../../../storage/bolt/errors.ts";
 import type { Damage } from "../../../storage/bolt/known-damage.ts";
 import type { ReadTransaction } from "../../../storage/bolt/transaction.ts";
 import { Scrub } from "../../../storage/bolt/check/scrub.ts";
+import type { Layout } from "../../../storage/data-directory/layout.ts";
 import { checkWrittenLog } from "../../../storage/wal/check-written.ts";
 import { WalError } from "../../../storage/wal/errors.ts";
 import type { WalWriter } from "../../../storage/wal/writer.ts";
@@ -43,14 +46,24 @@ interface LogEnd {
 }
 
 export class StoredFiles {
+  readonly layout: Layout;
   readonly #platform: Platform;
   readonly #wal: WalWriter;
   readonly #currentTables: CurrentTables;
 
-  constructor(platform: Platform, wal: WalWriter, currentTables: CurrentTables) {
+  constructor(platform: Platform, layout: Layout, wal: WalWriter, currentTables: CurrentTables) {
+    this.layout = layout;
     this.#platform = platform;
     this.#wal = wal;
     this.#currentTables = currentTables;
+  }
+
+  get disk(): Disk {
+    return this.#platform.disk;
+  }
+
+  get appliedIndex(): number {
+    return this.#currentTables.appliedIndex;
   }
 
   /** The damage that any part of the member has seen in `db`, or undefined if none is known. */

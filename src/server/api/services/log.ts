@@ -1,0 +1,42 @@
+/**
+ * Walnut's service Log, through which commands read the log of a running member
+ * (docs/reference/history.md#read-a-running-cluster). Most members are never asked, so the code
+ * that does the work is loaded at the first call. The JSON gateway has no path for this service.
+ */
+import type { Layout } from "../../../storage/data-directory/layout.ts";
+import type { LogService } from "../log-files/log-service.ts";
+import type { HandlerEntry, ServiceDependencies } from "../request-handling.ts";
+
+/**
+ * All ports share one service, and with it the limits on its work. Each run of a member has a
+ * layout object of its own, even where one member replaces another behind the same ports.
+ */
+const services = new WeakMap<Layout, Promise<LogService>>();
+
+export function logHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
+  const service = (): Promise<LogService> =>
+    services.getOrInsertComputed(dependencies.member.files.layout, async () => {
+      const { LogService } = await import("../log-files/log-service.ts");
+      return new LogService(dependencies);
+    });
+  return [
+    [
+      "/walnutpb.Log/List",
+      { kind: "unary", handle: async (bytes, call) => (await service()).list(bytes, call) },
+    ],
+    [
+      "/walnutpb.Log/Read",
+      {
+        kind: "unary",
+        hasLargeAnswers: true,
+        handle: (bytes, call) => {
+          service()
+            .then((loaded) => loaded.read(bytes, call))
+            .then((response) => call.answerInParts(response))
+            .catch((error: unknown) => call.fail(error));
+          return undefined;
+        },
+      },
+    ],
+  ];
+}

@@ -47,6 +47,8 @@ export interface LogSource extends DbSource {
   readonly walDir: string;
   /** The directory of the `.snap` files. */
   readonly snapDir: string;
+  /** The directory of the member's record of outcomes, which need not exist. */
+  readonly outcomesDir?: string;
   /** A database from which a replay starts if the log does not have everything since entry 1. */
   readonly base?: string | undefined;
   /** A database that has the names of the members, for a source without a `.snap` file. */
@@ -58,6 +60,10 @@ export interface LogSource extends DbSource {
    * times were recorded.
    */
   readonly arrivalsOf?: (segment: SegmentName) => Promise<readonly Arrival[]>;
+  /** For a member that serves its log, returns the last entry that it had applied by the last poll. */
+  readonly committedTo?: () => number;
+  /** For such a member, resolves when its files may have grown. Other sources are polled. */
+  readonly waitForMore?: () => Promise<void>;
 }
 
 /**
@@ -66,8 +72,8 @@ export interface LogSource extends DbSource {
  */
 export function sourceOf(log: string | LogSource): LogSource {
   if (typeof log !== "string") return log;
-  const { snapDir, dbPath } = layoutOfMember(parentPath(log));
-  return { walDir: log, snapDir, db: dbPath };
+  const { snapDir, dbPath, outcomesDir } = layoutOfMember(parentPath(log));
+  return { walDir: log, snapDir, db: dbPath, outcomesDir };
 }
 
 /**
@@ -76,7 +82,7 @@ export function sourceOf(log: string | LogSource): LogSource {
  */
 export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Promise<LogSource> {
   const source = { walDir: layout.walDir, snapDir: layout.snapDir, db: layout.dbPath };
-  if (archive === undefined) return source;
+  if (archive === undefined) return { ...source, outcomesDir: layout.outcomesDir };
 
   // An archive may have files of times, which record when its entries were copied. The last of
   // those records, `lastArrival`, also shows where the archive's log ends.

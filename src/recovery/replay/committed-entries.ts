@@ -7,7 +7,8 @@
  * entries usually have no such record. They are returned separately, and the caller decides whether
  * they count.
  */
-import { kibibytes, mebibytes } from "../../base/units.ts";
+import { ChunkedBytes } from "../../base/binary/chunked-bytes.ts";
+import { mebibytes } from "../../base/units.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
 import { ReplayError } from "./errors.ts";
 import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
@@ -22,9 +23,6 @@ import { type ScannedRecord, type ScanOptions, scanWal } from "../../storage/wal
  */
 const BATCH_ENTRIES = 512;
 const BATCH_BYTES = mebibytes(1);
-
-/** The size of the chunks into which the data of small entries is copied. */
-const CHUNK_BYTES = kibibytes(256);
 
 /** Where and why no further entries can be read. */
 export type LogEnd =
@@ -291,29 +289,6 @@ class PendingEntries {
       `the log has entry ${index} with term ${this.#loggedBaseTerm!}, the base with term ${term}: they belong to different clusters, ` +
         "or the cluster was restored from a backup between them. Use a snapshot that was taken after that",
     );
-  }
-}
-
-/**
- * Copies small byte arrays into shared chunks, because an allocation for each array would take
- * longer than the copy itself.
- */
-class ChunkedBytes {
-  #chunk = new Uint8Array(CHUNK_BYTES);
-  #usedBytes = 0;
-
-  copy(bytes: Uint8Array): Uint8Array {
-    const { length } = bytes;
-    if (length > CHUNK_BYTES / 8) return bytes.slice();
-
-    if (this.#usedBytes + length > CHUNK_BYTES) {
-      this.#chunk = new Uint8Array(CHUNK_BYTES);
-      this.#usedBytes = 0;
-    }
-    const copy = this.#chunk.subarray(this.#usedBytes, this.#usedBytes + length);
-    copy.set(bytes);
-    this.#usedBytes += length;
-    return copy;
   }
 }
 

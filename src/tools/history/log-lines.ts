@@ -287,12 +287,14 @@ class LogPrinter extends IgnoringReceiver {
    * may not be committed yet. They get no mark, since nearly every line of a quiet cluster would
    * have it. If such an entry is replaced, a note follows.
    */
-  override async onWait(): Promise<void> {
+  override async onWait(): Promise<boolean> {
     this.#times.onWait();
     // An unknown member is no error here, because the member can still join.
     this.#endMemberSearch();
     this.#shownIndex = Math.max(this.#shownIndex, this.#lastIndex);
     await this.#writeLinesUpTo(Infinity);
+    await new Promise((resolve) => setTimeout(resolve, 200));
+    return true;
   }
 
   /** Whether the current entry has a wanted index, member and time. */

@@ -6,6 +6,7 @@
  * open element of a list. A list may also end early, so an empty list can mean that nothing is
  * known.
  */
+import type { Outcome } from "../../../storage/outcomes/outcome.ts";
 
 /** Statements about what an entry did. They mean the same as in `storage/outcomes/outcome.ts`. */
 export interface Statements {
@@ -78,6 +79,13 @@ const REASONS: Readonly<Record<string, string>> = {
   MEMBER_NOT_LEARNER: "the member is not a learner",
   MEMBER_PEER_URL_EXISTS: "another member has the peer URL",
 };
+
+/** Returns what is known of an entry whose outcome a member or a replay has reported. */
+export function knownOutcomeOf(outcome: Outcome): KnownOutcome {
+  const { rejection, branches, foundCounts, deletedKeys, hasChanges, revision } = outcome;
+  const verdict = rejection === undefined ? "applied" : "rejected";
+  return { verdict, rejection, branches, foundCounts, deletedKeys, hasChanges, revision };
+}
 
 /** Returns the revision that an entry has made, or undefined if it made none or that is open. */
 export function madeRevision({ hasChanges, revision }: Statements): number | undefined {

@@ -33,7 +33,11 @@ export interface LogEntry extends Entry {
   readonly user: string;
   /** Whether the leader has revoked a lease because it had expired. etcd's entries do not show it. */
   readonly isExpiry: boolean;
-  /** Only the last entries of a log may not be committed. Their outcomes are open. */
+  /**
+   * It is false if the log does not show that the entry was committed: for its last entries, and
+   * for the last entries before damage. Their outcomes are open. In a followed log without a
+   * record, such an entry has the outcome that it gets unless `onReplaced` withdraws it.
+   */
   readonly isCommitted: boolean;
   /** Whether the outcome is from the member's record, and so has no open statement. */
   readonly isRecorded: boolean;
@@ -55,6 +59,7 @@ export interface EntryReceiver {
   /** Receives one or more consecutive entries. The reading waits for a returned promise. */
   onEntries(entries: readonly LogEntry[]): void | Promise<void>;
   onGap?(gap: Gap): void;
+  /** Called as soon as the damage is found, which can be before the last entries ahead of it. */
   onDamage?(damage: ScannedDamage): void;
   /**
    * Called if a restore has made the log. The entries so far have only added the members, and the

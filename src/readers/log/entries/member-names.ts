@@ -19,6 +19,7 @@ import { ConfChangeType, decodeConfChange } from "../../../base/proto/raft.ts";
 import { SnapshotStore } from "../../../storage/snap/snapshot-store.ts";
 import { decodeV2Store } from "../../../storage/snap/v2-store.ts";
 import type { LogSource } from "../log-source.ts";
+import type { EntryMember } from "./log-entry.ts";
 
 interface NamedMember {
   readonly id: bigint;
@@ -32,6 +33,8 @@ export class MemberNames {
    */
   version = 0;
   readonly #membersByShortId = new Map<number, NamedMember>();
+  /** The results of `memberOf` since the last change, so that entries share them. */
+  readonly #entryMembers = new Map<number, EntryMember>();
 
   /** Starts with the members that a source names, and those in its newest readable `.snap` file. */
   static async read(
@@ -78,6 +81,17 @@ export class MemberNames {
     const knownName = this.#membersByShortId.get(shortId)?.name ?? "";
     this.#membersByShortId.set(shortId, { id, name: name === "" ? knownName : name });
     this.version++;
+    this.#entryMembers.clear();
+  }
+
+  /** Returns what is known now about the member with a short ID. */
+  memberOf(shortId: number): EntryMember {
+    let member = this.#entryMembers.get(shortId);
+    if (member === undefined) {
+      member = { shortId, id: this.idOf(shortId), name: this.textOf(shortId) };
+      this.#entryMembers.set(shortId, member);
+    }
+    return member;
   }
 
   /**
@@ -117,6 +131,7 @@ export class MemberNames {
       this.version++;
       if (type === ConfChangeType.removeNode) {
         this.#membersByShortId.delete(shortIdOf(nodeId));
+        this.#entryMembers.clear();
       } else if (type !== ConfChangeType.updateNode) {
         this.add(nodeId, context.length === 0 ? "" : decodeChangeContext(context).member.name);
       }

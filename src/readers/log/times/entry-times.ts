@@ -134,6 +134,14 @@ export class EntryTimes {
     // The polls of a followed log give more exact times than the Kubernetes objects.
     if (this.#polls !== undefined) return;
 
+    // Walnut's entries have exact times, so a segment of theirs need not be read twice.
+    if (this.#requestTimes.hasOnlyClocks) {
+      await this.#files.refresh(segment);
+      this.#lastDatedIndex = Infinity;
+      this.#objectTimes = undefined;
+      return;
+    }
+
     const { times, lastIndex } = await this.#stampReader.read(segment, this.#requestTimes.copy());
     await this.#files.refresh(segment);
     this.#lastDatedIndex = lastIndex ?? Infinity;

@@ -109,6 +109,12 @@ export class FileDates {
     return segment?.index ?? 0;
   }
 
+  /** Whether a reading from this entry on leaves out the oldest segment. */
+  skipsSegments(fromIndex: number): boolean {
+    const [, secondSegment] = this.#segments.values();
+    return secondSegment !== undefined && fromIndex >= secondSegment.index;
+  }
+
   /** Returns a time after which all entries of a segment were written, or 0. */
   segmentSince(sequence: number): number {
     return this.#segments.get(sequence)?.since ?? 0;

@@ -85,6 +85,12 @@ export class RequestTimes {
       .some((known) => known.source === "clock" || sourceByJumps(known) === "clock");
   }
 
+  /** Whether each member's latest process sets the time for each request. */
+  get hasOnlyClocks(): boolean {
+    const processes = this.#processesByMember;
+    return processes.size > 0 && processes.values().every(({ source }) => source === "clock");
+  }
+
   /**
    * Follows the ID of the next entry.
    *

@@ -47,7 +47,7 @@ async function follow(disk: SimDisk, ...later: LogBuilder[]): Promise<string[]> 
   notes.onWait = () => {
     later[found.length]?.onto(disk);
     found.push(notes.take());
-    return Promise.resolve();
+    return Promise.resolve(true);
   };
   await new LogReader({ disk, clock: new PassingClock() }, WAL_DIRECTORY, notes).read({
     follow: true,
@@ -123,9 +123,10 @@ test("following continues when the segment that was followed has been purged", a
   let waits = 0;
   notes.onPause = () => Promise.resolve(waits < 2);
   notes.onWait = async () => {
-    if (waits++ > 0) return;
+    if (waits++ > 0) return true;
     threeSegments().onto(disk);
     await purge(disk, 2);
+    return true;
   };
   await new LogReader({ disk, clock: new PassingClock() }, WAL_DIRECTORY, notes).read({
     follow: true,

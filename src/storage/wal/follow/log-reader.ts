@@ -53,8 +53,11 @@ export interface LogReceiver extends RecordReceiver {
   onPurged(): void;
   /** Called between chunks, so that output can be written. Returns false to end the reading. */
   onPause(progress: ReadPosition): Promise<boolean>;
-  /** Called when the reader has caught up with a running member, and waits for more records. */
-  onWait(): Promise<void>;
+  /**
+   * Called when a following reader has reached the end of the log. Resolves when the reader should
+   * look for more records, or with false to end the reading.
+   */
+  onWait(): Promise<boolean>;
 }
 
 /** A receiver that ignores everything. Extend it to receive only some of the records. */
@@ -91,8 +94,8 @@ export class IgnoringReceiver implements LogReceiver {
     return Promise.resolve(true);
   }
 
-  onWait(): Promise<void> {
-    return Promise.resolve();
+  onWait(): Promise<boolean> {
+    return Promise.resolve(false);
   }
 }
 
@@ -106,9 +109,6 @@ const RETRY_PAUSE_MS = 25;
 
 /** After damage, the receiver's `onPause` is called once for this many records. */
 const RECORDS_PER_PAUSE = 4096;
-
-/** The interval at which the log of a running member is polled. */
-const POLL_INTERVAL_MS = 200;
 
 /** Why the reading of a segment has stopped. */
 type ReadResult =
@@ -156,7 +156,7 @@ export class LogReader {
   /**
    * Reads the log, from the beginning of the segment that has the entry `fromIndex`.
    *
-   * @param follow whether to go on with what is appended later, until `onPause` returns false
+   * @param follow whether to go on with what is appended later, until the receiver ends that
    * @throws WalError `WAL_NOT_FOUND`
    */
   async read({
@@ -375,8 +375,8 @@ export class LogReader {
         segment = remaining[0]!;
         await this.#beginSegment(segment);
       } else if (nextSegment === undefined) {
-        await this.#receiver.onWait();
-        await this.#sleep(POLL_INTERVAL_MS);
+        const mayContinue = await this.#receiver.onWait();
+        if (!mayContinue) return;
       } else if (result === "invalid") {
         const endSegment = await this.#scanAfterDamage(segment);
         if (endSegment === undefined) return;

@@ -37,15 +37,6 @@ const GROUPS: readonly (ModuleGroup & { readonly name: string })[] = [
     name: "system",
     modules: ["libc", "own-files", "runtime"].map((name) => `src/base/platform/node/${name}.ts`),
   },
-  // The server needs these, and so does the code for tokens, which is loaded later.
-  {
-    name: "auth",
-    modules: [
-      "src/server/auth/**",
-      "src/server/credentials/errors.ts",
-      "src/server/credentials/auth-token.ts",
-    ],
-  },
   // In the host's chunk, this module would make a cycle with autopilot's chunk. The bundlers of
   // programs that embed Walnut would report that cycle.
   { name: "stop-serving", modules: ["src/host/stop-serving.ts"] },

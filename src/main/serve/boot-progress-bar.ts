@@ -13,7 +13,7 @@ export const SHOWN_AFTER_MS = 1_000;
  * the terminal, so that a bar has its line to itself.
  */
 export class BootProgressBar {
-  readonly #stream: NodeJS.WriteStream | undefined;
+  readonly #stream: NodeJS.WriteStream;
   readonly #now: () => number;
 
   /** The bar that is on the screen, if there is one. */
@@ -22,17 +22,16 @@ export class BootProgressBar {
   #phaseStartedAt = 0;
 
   /**
-   * @param stream where to draw. Nothing is drawn if it is undefined, or not a terminal.
+   * @param stream the terminal on which to draw
    * @param now returns a monotonic time in milliseconds
    */
-  constructor(stream: NodeJS.WriteStream | undefined, now: () => number = monotonicNow) {
+  constructor(stream: NodeJS.WriteStream, now: () => number = monotonicNow) {
     this.#stream = stream;
     this.#now = now;
   }
 
   /** Updates the bar of the current phase. If the total is unknown, it shows only a count. */
   show({ phase, done, total }: BootProgress): void {
-    if (this.#stream?.isTTY !== true) return;
     if (phase !== this.#phase) {
       this.close();
       this.#phase = phase;

@@ -45,7 +45,7 @@ import {
   warningsOfVersion,
 } from "../../config/server/mistakes/ignored-settings.ts";
 import { rejectMisnamedDirectories } from "../../config/server/mistakes/misnamed-directories.ts";
-import { BootProgressBar } from "./boot-progress-bar.ts";
+import type { BootProgressBar } from "./boot-progress-bar.ts";
 import { Reporter } from "./reporter.ts";
 import { ServiceStart } from "./service-start.ts";
 import { deferStopSignals, handleSignalsDuringStart, stopOnSignals } from "./stop-signals.ts";
@@ -159,8 +159,8 @@ async function startMember(
   { settings, given, log, reporter, memoryGuard }: PreparedStart,
   start: (options: ServerOptions) => Promise<MemberServer>,
 ): Promise<MemberServer> {
-  const progressBar = new BootProgressBar(reporter.textStream("stderr"));
-  log.beforeEachLine(() => progressBar.close());
+  const progressBar = await maybeProgressBarOn(reporter.textStream("stderr"));
+  log.beforeEachLine(() => progressBar?.close());
 
   try {
     const { member, ...otherOptions } = await withDiscoveredCluster(settings, given, log);
@@ -173,7 +173,7 @@ async function startMember(
         member: { ...memberOptions, ...memoryGuard?.sizes.member },
         log: { custom: log },
         processMetrics: true,
-        onBootProgress: (progress) => progressBar.show(progress),
+        onBootProgress: (progress) => progressBar?.show(progress),
         onFailure: (error) => {
           if (wasRemoved(error)) {
             void exitAfterRemoval(starting, reporter, error);
@@ -188,8 +188,17 @@ async function startMember(
     const starting = startWhenUnlocked({ ...nodePlatform(), log }, layout, startOnce);
     return await starting;
   } finally {
-    progressBar.close();
+    progressBar?.close();
   }
+}
+
+/** Returns a bar if the stream is a terminal. A service has none, and so does not load its code. */
+async function maybeProgressBarOn(
+  stream: NodeJS.WriteStream | undefined,
+): Promise<BootProgressBar | undefined> {
+  if (stream?.isTTY !== true) return undefined;
+  const { BootProgressBar } = await import("./boot-progress-bar.ts");
+  return new BootProgressBar(stream);
 }
 
 /**

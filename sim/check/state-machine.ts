@@ -7,7 +7,13 @@
  * users and roles after each change, the beginning and end of leases.
  */
 import { AuthState, type AuthChange, type Caller } from "./auth-model.ts";
-import { EMPTY_START, type Change, type KeyValue, type KeyValueRequest } from "./history.ts";
+import {
+  EMPTY_START,
+  type Change,
+  type KeyValue,
+  type KeyValueRequest,
+  type KeyValueResponse,
+} from "./history.ts";
 import { Model } from "./model.ts";
 
 /** A log entry, reduced to its changes. */
@@ -30,6 +36,13 @@ export type Done =
   | { readonly kind: "revoked"; readonly lease: string }
   | { readonly kind: "refused" }
   | { readonly kind: "done" };
+
+/** An entry with its result, and with its response if it was a request for keys that ran. */
+export interface EntryResult {
+  readonly entry: Logged;
+  readonly done: Done;
+  readonly response: KeyValueResponse | undefined;
+}
 
 export interface LoggedChange {
   readonly revision: number;
@@ -72,6 +85,9 @@ export class StateMachine {
   /** Revision and compaction after each entry, by index. */
   readonly #revisions: number[] = [1];
   readonly #compactions: number[] = [0];
+  readonly #results = new Map<number, EntryResult>();
+  /** The response of the entry that is being applied. */
+  #response: KeyValueResponse | undefined;
 
   constructor(options: StateMachineOptions) {
     this.#options = options;
@@ -84,6 +100,10 @@ export class StateMachine {
 
   revisionAt(index: number): number {
     return this.#revisions[index]!;
+  }
+
+  resultAt(index: number): EntryResult {
+    return this.#results.get(index)!;
   }
 
   /** 0 when there was none. */
@@ -130,7 +150,9 @@ export class StateMachine {
 
   apply(entry: Logged): Done {
     const index = this.#revisions.length;
+    this.#response = undefined;
     const done = this.#apply(entry, index);
+    this.#results.set(index, { entry, done, response: this.#response });
     this.#revisions.push(this.store.revision);
     this.#compactions.push(this.store.compactRevision);
     return done;
@@ -145,9 +167,9 @@ export class StateMachine {
         );
         if (refusal !== undefined) return { kind: "refused" };
         const applied = this.store.apply(request);
-        return applied.kind === "refused"
-          ? applied
-          : this.#changed(applied.changes, index, undefined);
+        if (applied.kind === "refused") return applied;
+        this.#response = applied.response;
+        return this.#changed(applied.changes, index, undefined);
       }
       case "compact":
         return this.store.compact(entry.revision) === undefined

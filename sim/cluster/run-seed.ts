@@ -22,6 +22,7 @@ import { LockClients } from "./lock-clients.ts";
 import { Machine, MemberProcess } from "./machine.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Oracle } from "./oracle.ts";
+import { OutcomeWitness } from "./outcome-witness.ts";
 import { Operator } from "./operator.ts";
 import { CALM_HABITS, SimPeerNetwork } from "./peer-network.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -123,6 +124,7 @@ class SeedRun {
   readonly #recorder: HistoryRecorder;
   readonly #storeLog: StoreLog;
   readonly #witness: StateWitness;
+  readonly #outcomes = new OutcomeWitness();
   readonly #clients: Client[] = [];
   readonly #watchClients: WatchClient[] = [];
   /** Clients that are used when a follower's reads are delayed. */
@@ -185,7 +187,10 @@ class SeedRun {
         onServing: ({ machine }) => this.#oracle.onReload(machine),
         onCrashing: (machine, isPowerLossAfterKill) =>
           this.#situations.onCrashing(machine, isPowerLossAfterKill),
-        onCrash: (machine) => this.#oracle.onCrash(machine),
+        onCrash: (machine) => {
+          this.#oracle.onCrash(machine);
+          this.#outcomes.observe(machine);
+        },
         onWiped: (machine) => this.#oracle.onWiped(machine),
         onDamageReported: (machine) => {
           this.#situations.reached("a member rejected its corrupted disk");
@@ -298,6 +303,8 @@ class SeedRun {
     await this.#ends("the members stop", this.#cluster.stopAll(), HEAL_MS * 3);
     await this.#compareTables();
     this.#checkHistory();
+    for (const machine of this.#cluster.machines) this.#outcomes.observe(machine);
+    await this.#outcomes.check(this.#witness.state, this.#counts);
   }
 
   /** I11: leases, users, roles and the authentication status are identical in every member's `db`. */

@@ -54,6 +54,11 @@ export class EntryParts {
   /** The halves of the request's ID, as in `RequestId`. Both are 0 if the request has no ID. */
   idHigh = 0;
   idLow = 0;
+  /**
+   * Whether a v3 request has an ID outside its header. Walnut marks the expiry of a lease and
+   * autopilot's compactions in this way, since no client has asked for them. etcd marks nothing.
+   */
+  hasSecondId = false;
   /** The user's name is `data[userStart, userEnd)`. It is empty without authentication. */
   userStart = 0;
   userEnd = 0;
@@ -85,6 +90,7 @@ export class EntryParts {
     this.end = 0;
     this.idHigh = 0;
     this.idLow = 0;
+    this.hasSecondId = false;
     this.userStart = 0;
     this.userEnd = 0;
     this.certificateStart = 0;
@@ -108,6 +114,7 @@ export class EntryParts {
       if (end > to) return false;
       this.#offset = end;
       if (field === HEADER_FIELD) {
+        this.hasSecondId = this.idHigh !== 0 || this.idLow !== 0;
         if (!this.#readHeader(start, end)) return false;
         this.#offset = end;
         continue;

@@ -29,6 +29,7 @@ export class HostedEvents implements Recording {
   /** The load that each client puts on the newest member. `MemberResources.serve` sets it. */
   usage: ClientUsage | undefined;
   readonly #platform: Platform;
+  readonly #hungWriters = new Set<{ readonly isHung: boolean }>();
 
   constructor(platform: Platform, ownsProcess: boolean) {
     this.#platform = platform;
@@ -38,6 +39,10 @@ export class HostedEvents implements Recording {
       this.counters.countContinues();
       process.once("exit", () => this.#killProcessIfWriteHangs());
     }
+  }
+
+  onWriteHangs(writer: { readonly isHung: boolean }): void {
+    this.#hungWriters.add(writer);
   }
 
   maybeBusiestClient(ms: number): string | undefined {
@@ -72,9 +77,10 @@ export class HostedEvents implements Recording {
 
   /**
    * Node's exit waits for a thread that hangs in a write, and no signal handler runs meanwhile. So
-   * if the write of the events hangs, only SIGKILL ends the process.
+   * if a write of the events or of the outcomes hangs, only SIGKILL ends the process.
    */
   #killProcessIfWriteHangs(): void {
-    if (this.events.isHung) process.kill(process.pid, "SIGKILL");
+    const writers = [this.events, ...this.#hungWriters];
+    if (writers.some(({ isHung }) => isHung)) process.kill(process.pid, "SIGKILL");
   }
 }

@@ -106,7 +106,9 @@ export async function repairDirectory(
     await markMissingEntries(disk, layout, recovery);
     report.push(...(await replaceDatabase(disk, facts, recovery, setAside)));
 
-    // 5. Exchange the logs.
+    // 5. Exchange the logs. The record of outcomes goes with the old log. If it cannot be removed,
+    //    that is no reason to fail, since a reader believes only what fits the new log.
+    await disk.removeTree(layout.outcomesDir).catch(() => undefined);
     if (await exists(disk, layout.walDir)) {
       const lockedSegments = lockedFiles.filter(({ path }) => path !== layout.dbPath);
       const moveOldLog = (): Promise<string> => setAside(disk, layout.walDir);

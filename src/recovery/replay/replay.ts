@@ -14,6 +14,7 @@
  */
 import type { CodedError } from "../../base/errors.ts";
 import type { Store } from "../../storage/mvcc/store.ts";
+import type { Outcome } from "../../storage/outcomes/outcome.ts";
 import type { Entry } from "../../base/proto/raft.ts";
 import { decodeWalMetadata } from "../../base/proto/wal.ts";
 import { copyBase } from "./base.ts";
@@ -92,6 +93,8 @@ export interface AppliedEntry {
   readonly rejection: CodedError<string> | undefined;
   /** The response, if the request was carried out. */
   readonly response: unknown;
+  /** Returns what the entry did, as a member records it. The result stays valid. */
+  readonly outcome: () => Outcome;
   /** Lists the changed keys, with their old and new key-values. It costs nothing until called. */
   readonly changes: () => Iterable<KeyChange>;
   /** The state after the entry, for reads and hashes. */
@@ -293,6 +296,7 @@ function describeApplied(
     hasChanges,
     rejection: outcome?.kind === "rejected" ? outcome.error : undefined,
     response: outcome?.kind === "response" ? outcome.response : undefined,
+    outcome: () => machine.recordedOutcome,
     changes: () => (hasChanges ? changesAt(tables.store, revision) : []),
     store: tables.store,
   };

@@ -182,6 +182,7 @@ export class Leases implements LeaseAttacher {
       txn.deleteKey(key);
       if (i % KEYS_PER_YIELD === KEYS_PER_YIELD - 1) yield;
     }
+    store.trace?.foundCounts.push(txn.changeCount);
     txn.end();
 
     this.#expiry.onRevoked(row);

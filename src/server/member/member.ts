@@ -541,7 +541,7 @@ export class Member implements MemberServices, FailureHandler {
     //    their errors are not reported, and `db` commits nothing. The WAL still syncs the records
     //    that it has, unless one of its own writes has failed.
     const results = await Promise.allSettled([this.#context.booted.wal.close(), backend.close()]);
-    if (recorder !== undefined) await recorder.close();
+    await Promise.all([recorder?.close(), this.#closeOutcomes()]);
     for (const result of results) {
       if (result.status === "rejected" && !hasFailed) throw result.reason;
     }
@@ -581,9 +581,15 @@ export class Member implements MemberServices, FailureHandler {
     const { recorder } = this.#parts;
     if (recorder !== undefined) {
       recorder.onEnd(error);
-      await recorder.close(FAILURE_RECORD_MS_MAX);
+      await Promise.all([recorder.close(FAILURE_RECORD_MS_MAX), this.#closeOutcomes()]);
     }
     this.#hooks.onFailure(error);
+  }
+
+  async #closeOutcomes(): Promise<void> {
+    const { outcomeWriter } = this.#parts;
+    await outcomeWriter.close();
+    if (outcomeWriter.isHung) this.#context.recording?.onWriteHangs?.(outcomeWriter);
   }
 
   /**

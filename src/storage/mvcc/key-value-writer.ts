@@ -18,12 +18,15 @@ import {
   tombstoneBytes,
   writeRevision,
 } from "./revisions/revision.ts";
+import type { WriteTrace } from "./write-trace.ts";
 
 export class KeyValueWriter {
   /** The sizes to keep up to date, if the store has been asked to keep any. */
   liveSizes: LiveSizes | undefined;
   /** About the size of the largest key-value that was found at the start, or written since. */
   largestKeyValueBytes = 0;
+  /** The trace to which the writes are added, if the store has been given one. */
+  trace: WriteTrace | undefined;
 
   readonly #index: KeyIndex;
   readonly #backend: Backend;
@@ -59,6 +62,7 @@ export class KeyValueWriter {
 
     this.largestKeyValueBytes = Math.max(this.largestKeyValueBytes, key.length + value.length);
     this.liveSizes?.set(row, key, bytesOfKeyValue(key, value));
+    this.trace?.foundCounts.push(version === 1 ? 0 : 1);
 
     if (lease !== 0n) {
       const isAttached = this.#leases.attach(lease, key);

@@ -98,6 +98,7 @@ import {
   subOf,
 } from "./revisions/revision.ts";
 import { type Change, KEPT_CHANGES_MAX, type Observer } from "./store-observer.ts";
+import type { WriteTrace } from "./write-trace.ts";
 import { WriteTxn, type WriteTxnOwner } from "./write-txn.ts";
 
 export interface StoreDependencies {
@@ -584,6 +585,15 @@ export class Store implements ReadView {
   /** Whether the open write transaction has too many changes to keep them in memory. */
   get isInLargeTransaction(): boolean {
     return this.pendingChanges > KEPT_CHANGES_MAX;
+  }
+
+  /** Receives what the writes do, from the call of `setTrace` on. Its owner must reset it. */
+  get trace(): WriteTrace | undefined {
+    return this.#writer.trace;
+  }
+
+  setTrace(trace: WriteTrace): void {
+    this.#writer.trace = trace;
   }
 
   setObserver(observer: Observer | undefined): void {

@@ -149,12 +149,15 @@ export class WriteTxn implements ReadView {
         const key = this.isLarge ? index.viewOf(row) : index.keyOf(row);
         if (owner.deletionReadsPrevious(key)) yield* owner.fetchNewest(key);
         this.#delete(row, key);
+        if (range.end !== undefined) owner.writer.trace?.addDeletedKey(key);
       }
       if (nextKey === undefined) break;
       from = nextKey;
       yield;
     }
-    return { deleted: this.#changeCount - changeCountBefore, revision: this.currentRevision };
+    const deleted = this.#changeCount - changeCountBefore;
+    owner.writer.trace?.foundCounts.push(deleted);
+    return { deleted, revision: this.currentRevision };
   }
 
   /**
@@ -164,10 +167,12 @@ export class WriteTxn implements ReadView {
    */
   deleteKey(key: Uint8Array): void {
     this.#assertOpen();
-    const { index, counts } = this.#owner;
+    const { index, counts, writer } = this.#owner;
     counts.deletes++;
     const row = index.find(key);
-    if (row !== NO_ROW && index.isLive(row)) this.#delete(row, key);
+    if (row === NO_ROW || !index.isLive(row)) return;
+    this.#delete(row, key);
+    writer.trace?.addDeletedKey(key);
   }
 
   /** Ends the transaction, notifies the observer, and returns the store's new revision. */

@@ -5,6 +5,7 @@
  * counts.
  */
 import { hexText } from "../../base/binary/text.ts";
+import { DiskError } from "../../base/platform/disk-error.ts";
 import type { Disk } from "../../base/platform/disk.ts";
 import { joinPath } from "../../base/platform/paths.ts";
 
@@ -22,8 +23,15 @@ export function parseRecordName(name: string): number | undefined {
   return Number.isSafeInteger(firstIndex) ? firstIndex : undefined;
 }
 
-/** Returns the first index of each file of the record, in ascending order. */
+/** Returns the first index of each file, in ascending order. A missing directory has no files. */
 export async function listRecordFiles(disk: Disk, directory: string): Promise<number[]> {
-  const entries = await disk.list(directory);
-  return entries.flatMap(({ name }) => parseRecordName(name) ?? []);
+  try {
+    const entries = await disk.list(directory);
+    return entries.flatMap(({ name, kind }) =>
+      kind === "file" ? (parseRecordName(name) ?? []) : [],
+    );
+  } catch (error) {
+    if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") return [];
+    throw error;
+  }
 }

@@ -87,6 +87,10 @@ export class BlockEncoder {
     this.#revisionBefore = revisionBefore;
   }
 
+  get sizeBytes(): number {
+    return HEADER_BYTES + this.#body.length;
+  }
+
   get isFull(): boolean {
     return (
       this.#entryCount >= BLOCK_ENTRIES_MAX ||

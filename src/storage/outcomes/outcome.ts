@@ -10,7 +10,7 @@
  *
  * - `format.ts` encodes and decodes a block (docs/internals/formats/outcomes.md).
  * - `files.ts` names the files.
- * - `writer.ts` writes and purges them for a member.
+ * - `writer.ts` fills the blocks for a member, and `file-writer.ts` writes and purges the files.
  * - `reader.ts` finds the outcomes of given entries.
  */
 

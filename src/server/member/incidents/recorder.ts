@@ -40,6 +40,8 @@ export interface Recording {
   readonly counters: ThreadCounters;
   /** False if the member is embedded in another program. */
   readonly ownsProcess: boolean;
+  /** Called if the member has given up on a write that hangs, for which Node's exit would wait. */
+  onWriteHangs?(writer: { readonly isHung: boolean }): void;
   /**
    * Describes the call and the client that have kept the thread busy in the last `ms` milliseconds.
    * Returns undefined unless one client stands out.

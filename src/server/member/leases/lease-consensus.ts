@@ -39,11 +39,14 @@ export class LeaseConsensus {
     leadership.onConfirmed();
   }
 
-  /** Proposes the revocation of an expired lease, as root. Resolves when it is applied. */
+  /**
+   * Proposes the revocation of an expired lease, as root. Resolves when it is applied. The second
+   * ID tells a reader of the log that no client has asked for it.
+   */
   async revoke(ID: bigint): Promise<void> {
     const { loggedRequests, currentTables } = this.#dependencies;
     const caller = rootCaller(currentTables.tables.auth);
-    await loggedRequests.request({ leaseRevoke: { ID } }, caller, "this leader");
+    await loggedRequests.request({ ID: 1n, leaseRevoke: { ID } }, caller, "this leader");
   }
 
   /** Proposes an entry that records the remaining TTL of leases. Resolves when it is applied. */

@@ -55,7 +55,7 @@ export class LoggedRequests {
    * Proposes a request, and resolves when this member has applied its entry.
    *
    * @param fields the request. If its field `ID` is not 0, that field gets the new request ID, too.
-   *   This second ID marks a compaction that no client has asked for.
+   *   This second ID marks a compaction or a revocation that no client has asked for.
    * @param caller the user whose permissions are checked when the entry is applied
    * @param scope for whom the request is made. Every request of a client must pass its context.
    */

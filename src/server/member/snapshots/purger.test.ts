@@ -58,7 +58,13 @@ test("a purge that writes have caused does not pause after slow removals", async
   const snapshots = { purge: () => Promise.resolve([]) };
   const purger = new Purger(
     { snapshotsKept: 5, segmentsKept: 5, intervalBytes: 100 },
-    { wal, snapshots, log: recordingLog(), preparePurge: () => Promise.resolve(5) },
+    {
+      wal,
+      snapshots,
+      outcomeWriter: { purge: () => undefined },
+      log: recordingLog(),
+      preparePurge: () => Promise.resolve(5),
+    },
   );
 
   purger.onApplied(101);

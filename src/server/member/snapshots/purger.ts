@@ -7,6 +7,7 @@
  */
 import { describeError } from "../../../base/errors.ts";
 import type { Log } from "../../../base/platform/log.ts";
+import type { OutcomeWriter } from "../../../storage/outcomes/writer.ts";
 import type { SnapshotStore } from "../../../storage/snap/snapshot-store.ts";
 import type { WalWriter } from "../../../storage/wal/writer.ts";
 
@@ -21,6 +22,7 @@ export interface PurgerOptions {
 export interface PurgerDependencies {
   readonly snapshots: Pick<SnapshotStore, "purge">;
   readonly wal: Pick<WalWriter, "purge">;
+  readonly outcomeWriter: Pick<OutcomeWriter, "purge">;
   readonly log: Log;
   /**
    * Runs before each purge of segments. It returns how many to keep, which may exceed
@@ -90,18 +92,25 @@ export class Purger {
   }
 
   async #purgeSegments(pace: PurgePace): Promise<void> {
-    const { wal, preparePurge } = this.#dependencies;
-    const segmentsKept = await preparePurge();
+    const segmentsKept = await this.#dependencies.preparePurge();
     if (pace === "gentle") {
-      await wal.purge(segmentsKept, () => this.#isStopping);
+      await this.#removeSegments(segmentsKept, () => this.#isStopping);
       return;
     }
 
     // With pauses, a fast disk would write segments faster than they are removed. So each call
     // ends where it would pause, and the next call follows at once.
     while (!this.#isStopping) {
-      const removedNames = await wal.purge(segmentsKept, () => true);
-      if (removedNames.length === 0) return;
+      const hasRemoved = await this.#removeSegments(segmentsKept, () => true);
+      if (!hasRemoved) return;
     }
+  }
+
+  /** Removes segments, and the outcomes of their entries. Returns whether there were any. */
+  async #removeSegments(segmentsKept: number, isStopping: () => boolean): Promise<boolean> {
+    const { wal, outcomeWriter } = this.#dependencies;
+    const removedNames = await wal.purge(segmentsKept, isStopping);
+    if (removedNames.length > 0) outcomeWriter.purge();
+    return removedNames.length > 0;
   }
 }

@@ -9,6 +9,7 @@ import type { Progress } from "../../../storage/data-directory/progress.ts";
 import type { Membership } from "../../../storage/membership/membership.ts";
 import type { Backend } from "../../../storage/mvcc/backend/backend.ts";
 import type { Store } from "../../../storage/mvcc/store.ts";
+import type { OutcomeWriter } from "../../../storage/outcomes/writer.ts";
 import type { Alarms } from "../../alarm/alarms.ts";
 import type { Leases } from "../../lease/leases.ts";
 import type { OwnVersion } from "../cluster/own-version.ts";
@@ -30,6 +31,8 @@ export interface ApplierDependencies {
   /** The buckets of `db`, in the open transaction. */
   readonly table: BucketTable & Pick<Backend, "sizeBytes" | "prepare">;
   readonly outcomes: OutcomeReceiver;
+  /** Gets what each fresh entry did. Undefined for a replay, which asks `Applier.lastOutcome`. */
+  readonly outcomeWriter?: Pick<OutcomeWriter, "add">;
   /**
    * The etcd version whose responses this member gives, 3.5 by default. The choice never changes
    * the tables, so the members of a cluster may differ in it.

@@ -17,7 +17,12 @@ export type Outcome =
       /** Only a compaction has this promise. It resolves when the old revisions are deleted. */
       readonly finished?: Promise<void>;
     }
-  | { readonly kind: "rejected"; readonly error: CodedError<string> };
+  | {
+      readonly kind: "rejected";
+      readonly error: CodedError<string>;
+      /** Set if the request was applied all the same, because it only exceeded the quota. */
+      readonly wasApplied?: true;
+    };
 
 /** Receives the outcomes from the applier. On a running member, this is `Proposals`. */
 export interface OutcomeReceiver {

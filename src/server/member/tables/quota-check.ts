@@ -50,6 +50,6 @@ export class QuotaCheck {
   conclude(response: unknown, hasFit: boolean): Outcome {
     if (hasFit) return { kind: "response", response };
     this.#events.onQuotaExceeded();
-    return { kind: "rejected", error: quotaReachedError(this.#quotaBytes) };
+    return { kind: "rejected", error: quotaReachedError(this.#quotaBytes), wasApplied: true };
   }
 }

@@ -13,6 +13,7 @@ import type { Entry, Snapshot } from "../../../base/proto/raft.ts";
 import { urgently } from "../../../storage/bolt/page-miss.ts";
 import { loadProgress, type Progress } from "../../../storage/data-directory/progress.ts";
 import type { Backend } from "../../../storage/mvcc/backend/backend.ts";
+import type { OutcomeWriter } from "../../../storage/outcomes/writer.ts";
 import type { Credentials } from "../../auth/credentials.ts";
 import type { OwnVersion } from "../cluster/own-version.ts";
 import { MemberError } from "../errors.ts";
@@ -48,6 +49,7 @@ export interface TablesUpdaterDependencies {
 
   // These parts react to changes of the tables.
   readonly proposals: OutcomeReceiver;
+  readonly outcomeWriter: OutcomeWriter;
   readonly entryEffects: ApplierEvents;
   readonly watchStreams: Pick<WatchStreams, "attach" | "detach" | "reviewPermissions">;
 }
@@ -198,7 +200,7 @@ export class TablesUpdater {
   /** Creates the applier for the current tables, and has each commit of `db` save its progress. */
   #makeApplier(): Applier {
     const { platform, booted, credentials, ownVersion, appliedRequests } = this.#dependencies;
-    const { currentTables, proposals, entryEffects } = this.#dependencies;
+    const { currentTables, proposals, outcomeWriter, entryEffects } = this.#dependencies;
     const { tables, appliedProgress } = currentTables;
     const { backend, store, leases, alarms, auth } = tables;
     const applier = new Applier(
@@ -212,6 +214,7 @@ export class TablesUpdater {
         snapshotData: booted.snapshotData,
         table: backend,
         outcomes: proposals,
+        outcomeWriter,
         ownVersion,
         log: platform.log,
       },
@@ -225,6 +228,7 @@ export class TablesUpdater {
     );
     backend.setBeforeCommit((table) => {
       appliedProgress.save(table);
+      outcomeWriter.flush();
       currentTables.quotaGuard?.onCommit();
     });
     return applier;

@@ -61,6 +61,14 @@ export function flattenPlan(plan: TxnPlan, flattened: RequestOp[] = []): Request
   return flattened;
 }
 
+/** Appends to `branches` whether a transaction has succeeded, and then its nested transactions. */
+export function collectBranches(plan: TxnPlan, branches: boolean[]): void {
+  branches.push(plan.succeeded);
+  for (const { nestedPlan } of plan.operations) {
+    if (nestedPlan !== undefined) collectBranches(nestedPlan, branches);
+  }
+}
+
 /**
  * Returns a plan that makes the same changes as the `flattened` operations, but reads no ranges. It
  * is for a transaction whose response nobody will read.

@@ -47,6 +47,7 @@ import {
 import type { Store } from "../store.ts";
 import { checkOperations, checkRangeOperation } from "./txn-checks.ts";
 import {
+  collectBranches,
   flattenPlan,
   isRangeOperation,
   planChangesOnly,
@@ -87,6 +88,7 @@ export function* applyTxnInSteps(
     store.counts.endGroup(operationsBefore);
     if (readsPreviousKeyValue(store, put)) yield* store.fetchKeyValue(put.key);
     const value = applyPut(store, put);
+    store.trace?.branches.push(succeeded);
     return {
       header: headerOf(store.revision),
       succeeded,
@@ -100,6 +102,7 @@ export function* applyTxnInSteps(
   // The metrics count the compares and checks as one group, and the changes as another.
   store.counts.endGroup(operationsBefore);
 
+  if (store.trace !== undefined) collectBranches(plan, store.trace.branches);
   const planToRun = isAwaited ? plan : planChangesOnly(succeeded, operations);
   return yield* withWriteTxn(store, (txn) => runOutermostPlan(store, planToRun, txn, rules));
 }

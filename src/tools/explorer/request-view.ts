@@ -7,7 +7,7 @@ import { intervalOfPrefix } from "../../base/key-ranges.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
 import { markText, outcomeOf, type Mark } from "../../readers/log/inference/marks.ts";
-import type { TouchingEntry } from "../history/touching-entries.ts";
+import type { VersionEntry } from "../history/key-version.ts";
 import { SECRET_MASK } from "../../readers/log/kubernetes-secrets.ts";
 import type { KeyWording, Wording } from "./dependencies.ts";
 import { senderOf } from "./sender.ts";
@@ -54,12 +54,13 @@ const LISTED_WRITES_MAX = 5;
  */
 export function requestView(
   wording: Wording,
-  { index, time, member, user, request }: TouchingEntry,
+  { index, time, member, user, isRecorded, request }: VersionEntry,
 ): RequestView {
   const summary = new RequestSummaries({ seesEachWrite: false }).describe(request, time);
   const text = summary ?? requestText(wording, InternalRaftRequest.toJSON(request) as RequestJson);
-  const sender = senderOf(user, request.leaseRevoke !== undefined);
-  return { index, time: zonedBounds(time, wording.time), member, user: sender, text };
+  const sender = isRecorded ? user : senderOf(user, request.leaseRevoke !== undefined);
+  const memberName = member?.name ?? "-";
+  return { index, time: zonedBounds(time, wording.time), member: memberName, user: sender, text };
 }
 
 /**

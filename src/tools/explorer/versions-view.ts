@@ -4,7 +4,6 @@
  * log, the view also says who made each version, and when.
  */
 import { fileTimes } from "../../base/platform/node/file-times.ts";
-import { listSegments } from "../../storage/wal/segment-files.ts";
 import { whatHappened } from "../history/history-lines.ts";
 import { readKeyHistory } from "../history/key-history.ts";
 import type { KeyVersion } from "../history/key-version.ts";
@@ -28,7 +27,6 @@ const SHOWN_VERSIONS_MAX = 25;
 
 /** What the page shows during each step of `readKeyHistory`. */
 const STEP_TEXTS = {
-  database: "Reading the keys",
   log: "Reading the log",
   replay: "Replaying the log",
 } as const;
@@ -46,8 +44,8 @@ interface VersionsOptions {
   /** The number of newest versions to leave out. The page uses it to show older versions. */
   readonly skip: number;
   /**
-   * Whether to replay the log if the requests alone do not determine the versions. A replay applies
-   * the whole log to a temporary database, which can take minutes.
+   * Whether to replay even a long log if its outcomes are not recorded. A replay applies the whole
+   * log to a temporary database, which can take minutes.
    */
   readonly mayReplay: boolean;
 }
@@ -57,7 +55,7 @@ interface AllVersions {
   /** The oldest version is first. */
   readonly versions: readonly KeyVersion[];
   readonly notes: readonly string[];
-  /** Whether a replay was not allowed, but is possible, because the log has its first entry. */
+  /** Whether a replay was not allowed, but may settle what is open. */
   readonly canReplay: boolean;
 }
 
@@ -96,7 +94,7 @@ export async function readVersionsView(
     skipped: versions.length - end,
     total: versions.length,
     notes: all.notes,
-    canReplay: all.canReplay && versions.some(isIncomplete),
+    canReplay: all.canReplay,
   };
 }
 
@@ -130,11 +128,6 @@ export function versionView(
   };
 }
 
-/** Returns whether a replay of the log could tell more about a version. */
-function isIncomplete({ revision, entry, isCertain }: KeyVersion): boolean {
-  return revision === undefined || entry === undefined || !isCertain;
-}
-
 /** Reads the versions as `walnut history` does, or from the database alone if there is no log. */
 async function readAllVersions(
   dependencies: ExplorerDependencies,
@@ -149,26 +142,17 @@ async function readAllVersions(
   // An archive has no `.snap` file, so the names of the members come from its database.
   const isArchiveWithDatabase = source.view.kind === "archive" && db !== undefined;
   const files = isArchiveWithDatabase ? { ...log, membersDb: db } : log;
-  const { disk } = dependencies;
-  const { replayPath } = source;
-  try {
-    const history = await readKeyHistory({ ...dependencies, timesOf: fileTimes }, files, key, {
-      scratch: replayPath,
-      skipsReplay: !mayReplay,
+  const { versions, notes, needsReplay } = await readKeyHistory(
+    { ...dependencies, timesOf: fileTimes },
+    files,
+    key,
+    {
+      scratch: source.replayPath,
+      isThorough: mayReplay,
       onProgress: (step, done, total) => onProgress(STEP_TEXTS[step], done, total),
-    });
-    const [firstSegment] = await listSegments(disk, log.walDir);
-    // A segment's name has the index at which the segment begins. A new log begins at 0.
-    const hasFirstEntry = (firstSegment?.index ?? 0) <= 1;
-    return {
-      versions: history.versions,
-      notes: history.notes,
-      canReplay: !mayReplay && hasFirstEntry,
-    };
-  } finally {
-    // The removal may fail, because the file exists only if a replay was needed.
-    if (mayReplay) await disk.removeFile(replayPath).catch(() => undefined);
-  }
+    },
+  );
+  return { versions, notes, canReplay: needsReplay };
 }
 
 async function readVersionsWithoutLog(
@@ -176,12 +160,12 @@ async function readVersionsWithoutLog(
   key: Uint8Array,
   onProgress: OnProgress,
 ): Promise<AllVersions> {
-  const { versions, isTruncated } = await source.withDatabase(onProgress, (database) =>
+  const { versions, hasOmittedVersions } = await source.withDatabase(onProgress, (database) =>
     readStoredVersions(database, key, onProgress),
   );
   const notes = [
     "Who made a version is only in the log: open a data directory or a backup to see it.",
   ];
-  if (isTruncated) notes.push("Older versions were left out.");
+  if (hasOmittedVersions) notes.push("Older versions were left out.");
   return { versions, notes, canReplay: false };
 }

@@ -10,43 +10,29 @@ import type { Disk } from "../../base/platform/disk.ts";
 import type { Log } from "../../base/platform/log.ts";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.ts";
 import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
-import { mebibytes } from "../../base/units.ts";
 import type { ReadTransaction } from "../../storage/bolt/transaction.ts";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/database-file.ts";
 import { loadAppliedIndex } from "../../storage/data-directory/progress.ts";
+import { readCompactionMarks } from "../../storage/mvcc/compaction/compaction-marks.ts";
 import { isTombstoneKey, mainOf, revisionBytes } from "../../storage/mvcc/revisions/revision.ts";
 import type { DbSource } from "../../readers/log/log-source.ts";
-import type { KeyRow } from "./match-versions.ts";
-
-/** Only the newest versions are kept, up to this number and this total size of their values. */
-const ROWS_MAX = 50_000;
-const VALUE_BYTES_MAX = mebibytes(48);
+import type { StoredVersions } from "./join-versions.ts";
+import { storedDeletion, storedPut, type StoredVersion } from "./key-version.ts";
+import { NewestItems } from "./newest-items.ts";
 
 /** The scan yields to the event loop after this many rows. */
 const ROWS_PER_SLICE = 50_000;
 
 const KEY_BUCKET = utf8FromText("key");
 
-interface DbDependencies {
+export interface DbDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-export interface KnownDbVersions {
-  readonly kind: "known";
-  /** The last entry that the database has applied. */
-  readonly consistentIndex: number;
-  /** The versions, oldest first. Of the versions up to the last compaction, only the newest is left. */
-  readonly rows: readonly KeyRow[];
-  /** Whether older versions were left out to save memory. */
-  readonly hasOmittedRows: boolean;
-}
-
-export type DbVersions =
-  | KnownDbVersions
-  /** The database is missing or cannot be read. `why` is a clause that gives the reason. */
-  | { readonly kind: "unknown"; readonly why: string };
+/** If the database is missing or cannot be read, `why` is a clause that gives the reason. */
+export type DbVersions = StoredVersions | { readonly why: string };
 
 export async function readDbVersions(
   dependencies: DbDependencies,
@@ -54,17 +40,18 @@ export async function readDbVersions(
   key: Uint8Array,
 ): Promise<DbVersions> {
   if (!(await hasDatabase(dependencies, source))) {
-    return { kind: "unknown", why: `there is no ${source.db}` };
+    return { why: `there is no ${source.db}` };
   }
   try {
     return await withRead(dependencies, source, async (read): Promise<DbVersions> => {
-      const { rows, hasOmittedRows } = await scanForKey(dependencies.clock, read, key);
-      const { consistentIndex } = loadAppliedIndex(tableOf(read));
-      return { kind: "known", consistentIndex, rows, hasOmittedRows };
+      const versions = await scanForKey(dependencies.clock, read, key);
+      const table = tableOf(read);
+      const { scheduled = 0 } = readCompactionMarks({ ...table, path: source.db });
+      return versions.result(loadAppliedIndex(table).consistentIndex, scheduled);
     });
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    return { kind: "unknown", why: describeError(error) };
+    return { why: describeError(error) };
   }
 }
 
@@ -125,10 +112,10 @@ async function scanForKey(
   clock: Clock,
   read: ReadTransaction,
   key: Uint8Array,
-): Promise<NewestRows> {
-  const newestRows = new NewestRows();
+): Promise<NewestVersions> {
+  const versions = new NewestVersions();
   const bucket = read.bucket(KEY_BUCKET);
-  if (bucket === undefined) return newestRows;
+  if (bucket === undefined) return versions;
 
   const fields = new StoredKeyValue();
   let sliceStart: Uint8Array | undefined = new Uint8Array(0);
@@ -142,13 +129,13 @@ async function scanForKey(
       }
       rowCount++;
       fields.read(value);
-      if (hasKey(fields, key)) newestRows.add(decodeRow(rowKey, value));
+      if (hasKey(fields, key)) versions.add(decodeRow(rowKey, value));
       return undefined;
     });
     sliceStart = nextSliceStart;
     await clock.yield();
   }
-  return newestRows;
+  return versions;
 }
 
 /** Whether an encoded key-value has this key. It compares in place, beginning with the last byte. */
@@ -160,31 +147,26 @@ function hasKey({ bytes, keyStart, keyEnd }: StoredKeyValue, key: Uint8Array): b
   return true;
 }
 
-function decodeRow(rowKey: Uint8Array, encoded: Uint8Array): KeyRow {
-  const { createRevision, version, value, lease } = decodeKeyValue(encoded.slice());
-  const deleted = isTombstoneKey(rowKey);
-  return { revision: mainOf(rowKey), createRevision, version, value, lease, deleted };
+function decodeRow(rowKey: Uint8Array, encoded: Uint8Array): StoredVersion {
+  if (isTombstoneKey(rowKey)) return storedDeletion(mainOf(rowKey));
+  return storedPut(decodeKeyValue(encoded));
 }
 
-/** Keeps the newest rows that fit into the limits, and always the newest row. */
-class NewestRows {
-  readonly rows: KeyRow[] = [];
-  /** Whether an older row was dropped. */
-  hasOmittedRows = false;
-  #valueBytes = 0;
+/** Collects the stored versions of a key, oldest first. */
+export class NewestVersions {
+  readonly #versions = new NewestItems<StoredVersion>(({ value }) => value?.length ?? 0);
 
-  add(row: KeyRow): void {
-    this.rows.push(row);
-    this.#valueBytes += row.value.length;
-    while (this.#isOverLimit) {
-      const oldest = this.rows.shift()!;
-      this.#valueBytes -= oldest.value.length;
-      this.hasOmittedRows = true;
-    }
+  /** If a transaction writes the key twice, no reader sees the first version, so it is dropped. */
+  add(version: StoredVersion): void {
+    this.#versions.popWhile(({ revision }) => revision === version.revision);
+    this.#versions.push(version);
   }
 
-  get #isOverLimit(): boolean {
-    const rowCount = this.rows.length;
-    return rowCount > ROWS_MAX || (this.#valueBytes > VALUE_BYTES_MAX && rowCount > 1);
+  result(consistentIndex: number, compactRevision: number): StoredVersions {
+    const { items: versions, lastOmitted } = this.#versions;
+    const hasOmittedVersions = lastOmitted !== undefined;
+    const oldestRevision = versions[0]?.revision ?? Infinity;
+    const completeAfter = Math.min(oldestRevision, hasOmittedVersions ? Infinity : compactRevision);
+    return { versions, consistentIndex, completeAfter, hasOmittedVersions };
   }
 }

@@ -147,7 +147,7 @@ function* textLines(
       summary ?? requestText(shownRequest(entry.request, showSecrets), showSecrets, keys);
     const user = entry.user === "" ? "" : `${entry.user} `;
     yield `  time      ${describeTime(entry.time, timeText)}`;
-    yield `  request   ${user}through ${entry.member}, entry ${entry.index}: ${request}`;
+    yield `  request   ${user}through ${entry.member?.name ?? "-"}, entry ${entry.index}: ${request}`;
   }
   if (!isCertain) yield "  uncertain its conditions may not have been met, or it was rejected";
 
@@ -199,8 +199,8 @@ function jsonOf(
     certain: isCertain,
     index: entry?.index,
     ...(entry === undefined ? {} : timeJson(entry.time, timeText)),
-    member: entry?.memberId,
-    memberName: entry?.member,
+    member: entry?.member?.id,
+    memberName: entry?.member?.name,
     user: entry?.user === "" ? undefined : entry?.user,
     summary,
     request:

@@ -100,12 +100,11 @@ test("of a large transaction, the history of a key shows the operation on that k
   const entry = {
     index: 9,
     time,
-    member: "m1",
-    memberId: "1",
+    member: { shortId: 1, id: "1", name: "m1" },
     user: "",
+    isExpiry: false,
+    isRecorded: true,
     request,
-    size: 0,
-    mayBeRejected: false,
   };
   const version = {
     revision: 2,

@@ -1,9 +1,18 @@
 /** A version of a key, as `walnut history` shows it. `key-history.ts` explains how it is found. */
-import type { KeyRow } from "./match-versions.ts";
-import type { TouchingEntry } from "./touching-entries.ts";
+import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
+import type { LogEntry } from "../../readers/log/entries/log-entry.ts";
+
+/** The log entry that made a version. */
+export interface VersionEntry extends Pick<
+  LogEntry,
+  "index" | "time" | "member" | "user" | "isExpiry" | "isRecorded"
+> {
+  readonly request: InternalRaftRequest;
+}
 
 export interface KeyVersion {
-  /** Undefined if only the log has this version, and the log was not replayed. */
+  /** Undefined if only the log has this version, and its outcome is partly open. */
   readonly revision: number | undefined;
   /**
    * The number of puts since the key was created, or 0 for a deletion. It is undefined if it is not
@@ -15,24 +24,32 @@ export interface KeyVersion {
   readonly value: Uint8Array | undefined;
   readonly lease: bigint | undefined;
   /** The log entry that made this version. It is undefined if it was purged, or is not certain. */
-  readonly entry: TouchingEntry | undefined;
-  /** False if the request may have been rejected, or if its conditions may not have been met. */
+  readonly entry: VersionEntry | undefined;
+  /** False if the request may have been rejected, or if it may have left the key alone. */
   readonly isCertain: boolean;
 }
 
-/**
- * Returns the version that a row of the database's `key` bucket holds. Such a version is always
- * certain.
- */
-export function versionOfRow(row: KeyRow, entry: TouchingEntry | undefined): KeyVersion {
-  const { revision, version, deleted, value, lease } = row;
+/** A version from a database or a server. It is certain, but does not name its entry. */
+export interface StoredVersion extends KeyVersion {
+  readonly revision: number;
+}
+
+/** The fields that all deletions have in common. */
+export const DELETION = { version: 0, deleted: true, value: undefined, lease: undefined } as const;
+
+export function storedPut({ modRevision, version, value, lease }: KeyValue): StoredVersion {
   return {
-    revision,
+    revision: modRevision,
     version,
-    deleted,
-    value: deleted ? undefined : value,
-    lease: deleted ? undefined : lease,
-    entry,
+    deleted: false,
+    // The value may be a view of a much larger buffer.
+    value: Uint8Array.from(value),
+    lease,
+    entry: undefined,
     isCertain: true,
   };
+}
+
+export function storedDeletion(revision: number): StoredVersion {
+  return { ...DELETION, revision, entry: undefined, isCertain: true };
 }

@@ -4,6 +4,8 @@ import { parseLeaseId, parsePoint, POINT_HELP } from "../../../cli/command/flag-
 import {
   BACKUP_SOURCE,
   CLUSTER_DIR,
+  CONNECTION,
+  endpointsFlag,
   orOwnBackup,
   SOURCE_HELP,
   WAL_DIR,
@@ -53,15 +55,20 @@ export const HISTORY_ENTRY = {
   examples: [
     "walnut history default.etcd app/config",
     "walnut history app/config --cluster-dir prod",
+    "walnut history app/config --endpoints https://10.0.0.1:2379 --user root",
   ],
-  arguments: { "[dir]": orOwnBackup(SOURCE_HELP.filesOrBackup), "<key>": "the key" },
-  withoutSource: "backup",
+  arguments: {
+    "[dir]": `${orOwnBackup(SOURCE_HELP.filesOrBackup)}, or else its running members`,
+    "<key>": "the key",
+  },
+  withoutSource: "log",
   flags: {
     ...WAL_DIR,
     "--json": "print a JSON object for each version",
     ...SHOW_SECRETS,
     ...BACKUP_SOURCE,
-    ...CLUSTER_DIR,
+    "--endpoints <urls>": endpointsFlag("read the log of this running cluster"),
+    ...CONNECTION,
   },
   load: async () => (await import("./history.ts")).history,
 } as const satisfies Entry;

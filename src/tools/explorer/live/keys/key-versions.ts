@@ -15,7 +15,7 @@ import {
 } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import type { Client } from "../../../../client/client.ts";
-import type { KeyVersion } from "../../../history/key-version.ts";
+import { type KeyVersion, storedDeletion, storedPut } from "../../../history/key-version.ts";
 import { isCompacted } from "../call-errors.ts";
 import type { FollowedKeys } from "./key-follower.ts";
 
@@ -123,7 +123,7 @@ export class KeyVersions implements FollowedKeys {
     for (const { type, kv } of events) {
       if (kv === undefined) continue;
       const isDeletion = type === Event_EventType.DELETE;
-      list.versions.unshift(isDeletion ? deletionAt(kv.modRevision) : versionOf(kv));
+      list.versions.unshift(isDeletion ? storedDeletion(kv.modRevision) : storedPut(kv));
 
       // Drop the oldest versions as long as the list is full without them.
       while (isFull(list.versions.slice(0, -1))) {
@@ -142,7 +142,7 @@ async function appendVersions(
 ): Promise<void> {
   let keyValue = newest;
   while (keyValue !== undefined) {
-    list.versions.push(versionOf(keyValue));
+    list.versions.push(storedPut(keyValue));
     if (isFull(list.versions)) {
       list.end = "limit";
       return;
@@ -162,7 +162,7 @@ async function appendDeletedVersions(
   const keyAfter = await readKeyAt(deletionRevision);
   if (keyBefore === undefined || keyAfter !== undefined) return;
 
-  list.versions.push(deletionAt(deletionRevision));
+  list.versions.push(storedDeletion(deletionRevision));
   await appendVersions(list, keyBefore, readKeyAt);
 }
 
@@ -171,29 +171,4 @@ function isFull(versions: readonly KeyVersion[]): boolean {
   if (versions.length >= VERSIONS_MAX) return true;
   const valueBytes = versions.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
   return versions.length > 1 && valueBytes > VALUE_BYTES_MAX;
-}
-
-/** A version from a server is certain, but its log entry is not known. */
-const FROM_SERVER = { entry: undefined, isCertain: true } as const;
-
-function versionOf({ modRevision: revision, version, value, lease }: KeyValue): KeyVersion {
-  return {
-    ...FROM_SERVER,
-    revision,
-    version,
-    deleted: false,
-    value: Uint8Array.from(value),
-    lease,
-  };
-}
-
-function deletionAt(revision: number): KeyVersion {
-  return {
-    ...FROM_SERVER,
-    revision,
-    version: 0,
-    deleted: true,
-    value: undefined,
-    lease: undefined,
-  };
 }

@@ -365,6 +365,7 @@ const EXPECTED_FILES = [
   /^member\/snap\/[0-9a-f]{16}-[0-9a-f]{16}\.snap(\.broken)?$/,
   /^member\/snap\/[0-9a-f]{16}\.snap\.db$/,
   /^member\/snap\/db$/,
+  /^member\/outcomes\/[0-9a-f]{16}\.outcomes$/,
   /^member\/backup-lag\.txt$/,
   /^member\/(?:restored-from|backup-in-use|autopilot|events)\.json$/,
   // Of a member that was stopped without a quorum: the commands show what it waited for.

@@ -225,6 +225,10 @@ class LazyContext implements CallContext {
     return isFromWebPage ? undefined : security.commonName;
   }
 
+  get certificateName(): string | undefined {
+    return this.#call.security?.commonName;
+  }
+
   get signal(): AbortSignal {
     return this.#call.signal;
   }

@@ -33,10 +33,12 @@ export interface MemberCalls {
  * Returns a context with the caller's permissions, but without its signal. A request with this
  * context runs even if the caller has canceled.
  */
-export function withoutSignal({ token, commonName, isMember }: CallContext): CallContext {
+export function withoutSignal(context: CallContext): CallContext {
+  const { token, commonName, certificateName, isMember } = context;
   return {
     ...(token === undefined ? {} : { token }),
     ...(commonName === undefined ? {} : { commonName }),
+    ...(certificateName === undefined ? {} : { certificateName }),
     ...(isMember === undefined ? {} : { isMember }),
   };
 }

@@ -125,6 +125,28 @@ test("the expiry of a lease is marked in its entry, and a client's revocation is
   assert.deepEqual(marks, [false, true]);
 });
 
+test("a certificate's name of any form is in the entry, and does not make a request too large", async () => {
+  const running = await startMember(machineOf(new SimDisk()), { requestBytesMax: 100 });
+  const put = (valueBytes: number, certificateName?: string): Promise<unknown> => {
+    const request = putRequest("k", "v".repeat(valueBytes));
+    return timePassesUntil(running, running.member.writes.put(request, { certificateName }));
+  };
+  const names = [undefined, "", "kube-apiserver-etcd-client", "Zoë", "n".repeat(65)];
+  for (const name of names) {
+    await put(80, name);
+    await assert.rejects(put(82, name), { code: "SERVER_REQUEST_TOO_LARGE" });
+  }
+  await stopMember(running);
+
+  const parts = new EntryParts();
+  const logged = entriesOf(running.disk).flatMap(({ data }) =>
+    parts.read(data) && parts.kind === RequestField.put
+      ? textOf(data.subarray(parts.certificateStart, parts.certificateEnd))
+      : [],
+  );
+  assert.deepEqual(logged, ["", ...names.slice(1)]);
+});
+
 test("a put that is applied beyond the quota is no rejection, although its client gets an error", async () => {
   const running = await startMember(machineOf(new SimDisk()), { quotaBytes: 200_000 });
   const value = "v".repeat(20_000);

@@ -4,7 +4,8 @@
  *
  * The header is field 100 of `InternalRaftRequest`, so it comes last in the entry of a put or a
  * transaction. It has the request's `ID` (field 1). With authentication, it also has the `username`
- * (2) and the `auth_revision` (3) of the caller.
+ * (2) and the `auth_revision` (3) of the caller. Without, it may have a `certificate_name` (1000).
+ * Applying an entry never needs that name, so the decoders here skip it.
  */
 import type { RequestId } from "../request-id.ts";
 import {
@@ -22,6 +23,8 @@ const TAG_HEADER_HIGH = 0x06;
 const TAG_ID = 0x08;
 const TAG_USERNAME = 0x12;
 const TAG_REVISION = 0x18;
+const TAG_CERTIFICATE_LOW = 0xc2;
+const TAG_CERTIFICATE_HIGH = 0x3e;
 
 /** The size of the header's tag and length. */
 const PREFIX_BYTES = 3;
@@ -39,7 +42,18 @@ export interface EntryCaller {
   readonly revision: number;
 }
 
-/** Whether this codec supports a user name. Any other name needs the generated codec. */
+/** Who has sent a request: a user, or else the name in the client's certificate. */
+export type EntrySender = EntryCaller | string;
+
+/** Returns the bytes that a certificate's name of this size takes in a header. */
+export function certificateFieldSize(nameBytes: number): number {
+  return 2 + varintSize(nameBytes) + nameBytes;
+}
+
+/**
+ * Whether this codec supports the name of a user or a certificate. Any other name needs the
+ * generated codec.
+ */
 export function isShortAsciiName(username: string): boolean {
   if (username.length === 0 || username.length > USERNAME_BYTES_MAX) return false;
   for (let i = 0; i < username.length; i++) {
@@ -49,14 +63,16 @@ export function isShortAsciiName(username: string): boolean {
 }
 
 /**
- * Returns the size of the header, including its tag and length. The caller's name must pass
+ * Returns the size of the header, including its tag and length. The sender's name must pass
  * `isShortAsciiName`.
  */
-export function entryHeaderSize(id: RequestId, caller?: EntryCaller): number {
+export function entryHeaderSize(id: RequestId, sender?: EntrySender): number {
   const idBytes = isZero(id) ? 0 : 1 + requestIdSize(id);
-  if (caller === undefined) return PREFIX_BYTES + idBytes;
-  const usernameBytes = 2 + caller.username.length;
-  const revisionBytes = caller.revision === 0 ? 0 : 1 + varintSize(caller.revision);
+  if (sender === undefined) return PREFIX_BYTES + idBytes;
+  if (typeof sender === "string")
+    return PREFIX_BYTES + idBytes + certificateFieldSize(sender.length);
+  const usernameBytes = 2 + sender.username.length;
+  const revisionBytes = sender.revision === 0 ? 0 : 1 + varintSize(sender.revision);
   return PREFIX_BYTES + idBytes + usernameBytes + revisionBytes;
 }
 
@@ -65,36 +81,58 @@ export function writeEntryHeader(
   data: Uint8Array,
   start: number,
   id: RequestId,
-  caller?: EntryCaller,
+  sender?: EntrySender,
 ): void {
   data[start] = TAG_HEADER_LOW;
   data[start + 1] = TAG_HEADER_HIGH;
-  data[start + 2] = entryHeaderSize(id, caller) - PREFIX_BYTES;
+  data[start + 2] = entryHeaderSize(id, sender) - PREFIX_BYTES;
   let offset = start + PREFIX_BYTES;
   if (!isZero(id)) {
     data[offset] = TAG_ID;
     offset = writeRequestId(data, offset + 1, id);
   }
-  if (caller !== undefined) writeCaller(data, offset, caller);
+  if (typeof sender === "string") {
+    data[offset] = TAG_CERTIFICATE_LOW;
+    data[offset + 1] = TAG_CERTIFICATE_HIGH;
+    writeName(data, offset + 2, sender);
+  } else if (sender !== undefined) {
+    writeCaller(data, offset, sender);
+  }
+}
+
+/** Writes a name with its length, and returns the offset after it. */
+function writeName(data: Uint8Array, start: number, name: string): number {
+  data[start] = name.length;
+  let offset = start + 1;
+  for (let i = 0; i < name.length; i++) data[offset++] = name.charCodeAt(i);
+  return offset;
 }
 
 function writeCaller(data: Uint8Array, start: number, { username, revision }: EntryCaller): void {
   data[start] = TAG_USERNAME;
-  data[start + 1] = username.length;
-  let offset = start + 2;
-  for (let i = 0; i < username.length; i++) data[offset++] = username.charCodeAt(i);
+  const offset = writeName(data, start + 1, username);
   if (revision === 0) return;
   data[offset] = TAG_REVISION;
   writeVarint(data, offset + 1, revision);
 }
 
 /**
- * Reads a header that has only an ID, begins at `start`, and ends with the entry. Returns undefined
- * for any other bytes.
+ * Reads the ID from a header that has no user, begins at `start`, and ends with the entry. Returns
+ * undefined for any other bytes.
  */
 export function readEntryHeader(data: Uint8Array, start: number): RequestId | undefined {
   if (!isHeaderWithId(data, start)) return undefined;
-  return readWholeRequestId(data, start + PREFIX_BYTES + 1, data.length);
+  const idStart = start + PREFIX_BYTES + 1;
+  const idEnd = varintEnd(data, idStart, data.length);
+  if (idEnd !== data.length && !endsWithCertificateName(data, idEnd)) return undefined;
+  return readWholeRequestId(data, idStart, idEnd);
+}
+
+/** Whether the rest of an entry, from `start` on, is a short `certificate_name`. */
+function endsWithCertificateName(data: Uint8Array, start: number): boolean {
+  if (data[start] !== TAG_CERTIFICATE_LOW || data[start + 1] !== TAG_CERTIFICATE_HIGH) return false;
+  const nameBytes = data[start + 2]!;
+  return nameBytes <= USERNAME_BYTES_MAX && start + certificateFieldSize(nameBytes) === data.length;
 }
 
 /** Like `readEntryHeader`, for a header that also has a user. */

@@ -169,6 +169,22 @@ test("a put entry with a user is the same bytes as that of the generated codec, 
   );
 });
 
+test("a put entry with a certificate's name suits the generated codec, and has no caller", async () => {
+  const name = fc.string({ unit: "grapheme-ascii", minLength: 1, maxLength: 64 });
+  const request = PutRequest.create({ key: Uint8Array.of(1) });
+  await fc.assert(
+    fc.property(fc.bigInt(1n, 2n ** 64n - 1n), name, (ID, certificateName) => {
+      const data = encodePutEntry(requestIdOf(ID), request, certificateName);
+      const generated = InternalRaftRequest.create({
+        header: { ID, certificateName },
+        put: request,
+      });
+      assert.deepEqual(InternalRaftRequest.decode(data), generated);
+      assert.deepEqual(decodePutEntry(data), { id: requestIdOf(ID), put: request });
+    }),
+  );
+});
+
 test("a name that is empty, long or not ASCII is not plain", () => {
   assert.deepEqual(["", "x".repeat(65), "é"].map(isShortAsciiName), [false, false, false]);
   assert.equal(isShortAsciiName("x".repeat(64)), true);

@@ -16,6 +16,7 @@ import type { PutRequest } from "../generated/etcdserverpb/kv.ts";
 import type { RequestId } from "../request-id.ts";
 import {
   type EntryCaller,
+  type EntrySender,
   entryHeaderSize,
   readEntryHeader,
   readCallerHeader,
@@ -56,9 +57,9 @@ interface PutEntry {
 
 /**
  * Encodes a put as a log entry, which is an `InternalRaftRequest` whose header has the ID and the
- * user. The user's name must pass `isShortAsciiName`.
+ * sender. The sender's name must pass `isShortAsciiName`.
  */
-export function encodePutEntry(id: RequestId, put: PutRequest, caller?: EntryCaller): Uint8Array {
+export function encodePutEntry(id: RequestId, put: PutRequest, sender?: EntrySender): Uint8Array {
   const putBytes =
     bytesFieldSize(put.key.length) +
     bytesFieldSize(put.value.length) +
@@ -66,7 +67,7 @@ export function encodePutEntry(id: RequestId, put: PutRequest, caller?: EntryCal
     (put.prevKv ? 2 : 0) +
     (put.ignoreValue ? 2 : 0) +
     (put.ignoreLease ? 2 : 0);
-  const data = entryMemory.take(1 + varintSize(putBytes) + putBytes + entryHeaderSize(id, caller));
+  const data = entryMemory.take(1 + varintSize(putBytes) + putBytes + entryHeaderSize(id, sender));
 
   data[0] = TAG_ENTRY_PUT;
   let offset = writeVarint(data, 1, putBytes);
@@ -79,7 +80,7 @@ export function encodePutEntry(id: RequestId, put: PutRequest, caller?: EntryCal
   offset = writeFlag(data, offset, TAG_PREV_KV, put.prevKv);
   offset = writeFlag(data, offset, TAG_IGNORE_VALUE, put.ignoreValue);
   offset = writeFlag(data, offset, TAG_IGNORE_LEASE, put.ignoreLease);
-  writeEntryHeader(data, offset, id, caller);
+  writeEntryHeader(data, offset, id, sender);
   return data;
 }
 

@@ -22,6 +22,7 @@ import type {
 import type { RequestId } from "../request-id.ts";
 import {
   type EntryCaller,
+  type EntrySender,
   entryHeaderSize,
   readEntryHeader,
   readCallerHeader,
@@ -85,19 +86,19 @@ interface TxnEntry {
  * Encodes a transaction as a log entry.
  *
  * @param encoded The client's request, which `decodeTxn` must have accepted.
- * @param caller The user, whose name must pass `isShortAsciiName`.
+ * @param sender The user or the certificate, whose name must pass `isShortAsciiName`.
  */
 export function encodeTxnEntry(
   id: RequestId,
   encoded: Uint8Array,
-  caller?: EntryCaller,
+  sender?: EntrySender,
 ): Uint8Array {
   const { length } = encoded;
-  const data = entryMemory.take(1 + varintSize(length) + length + entryHeaderSize(id, caller));
+  const data = entryMemory.take(1 + varintSize(length) + length + entryHeaderSize(id, sender));
   data[0] = TAG_ENTRY_TXN;
   const offset = writeVarint(data, 1, length);
   data.set(encoded, offset);
-  writeEntryHeader(data, offset + length, id, caller);
+  writeEntryHeader(data, offset + length, id, sender);
   return data;
 }
 

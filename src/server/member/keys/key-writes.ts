@@ -14,7 +14,7 @@
  */
 import { ANONYMOUS, type Caller } from "../../auth/caller.ts";
 import { isReadOnlyTxn } from "../../../storage/mvcc/requests/txn.ts";
-import { isShortAsciiName } from "../../../base/proto/fast/entry-header.ts";
+import { type EntrySender, isShortAsciiName } from "../../../base/proto/fast/entry-header.ts";
 import { encodePutEntry } from "../../../base/proto/fast/put.ts";
 import { encodeTxnEntry } from "../../../base/proto/fast/txn.ts";
 import type {
@@ -110,9 +110,10 @@ export class KeyWrites {
 
     const caller = access.callerOf(context);
     const write = new PendingWrite(loggedRequests, receiver);
-    if (isFastEncodable(caller)) {
+    const certificateName = loggedRequests.certificateNameOf(context);
+    if (isFastEncodable(caller, certificateName)) {
       const id = loggedRequests.nextId();
-      const entryData = encodePutEntry(id, request, entryCallerOf(caller));
+      const entryData = encodePutEntry(id, request, senderOf(caller, certificateName));
       loggedRequests.proposeWithCallback("Put", id, entryData, write, context);
     } else {
       settleReceiver(write, loggedRequests.requestBy(caller, { put: request }, context));
@@ -201,9 +202,10 @@ export class KeyWrites {
       : access.callerOf(context);
 
     const write = new PendingWrite(loggedRequests, receiver);
-    if (encoded !== undefined && isFastEncodable(caller)) {
+    const certificateName = loggedRequests.certificateNameOf(context);
+    if (encoded !== undefined && isFastEncodable(caller, certificateName)) {
       const id = loggedRequests.nextId();
-      const entryData = encodeTxnEntry(id, encoded, entryCallerOf(caller));
+      const entryData = encodeTxnEntry(id, encoded, senderOf(caller, certificateName));
       loggedRequests.proposeWithCallback("Txn", id, entryData, write, context);
     } else {
       settleReceiver(write, loggedRequests.requestBy(caller, { txn: request }, context));
@@ -247,18 +249,21 @@ export class KeyWrites {
 }
 
 /**
- * Whether the fast encoders can write this caller into an entry. The caller must be known already,
- * and be either `ANONYMOUS` or a user with a short ASCII name.
+ * Whether the fast encoders can write the sender into an entry. The caller must be known already,
+ * and the sender's name, if there is one, must be short and ASCII.
  */
-function isFastEncodable(caller: Caller | Promise<Caller>): caller is Caller {
-  return (
-    caller === ANONYMOUS || (!(caller instanceof Promise) && isShortAsciiName(caller.username))
-  );
+function isFastEncodable(
+  caller: Caller | Promise<Caller>,
+  certificateName: string | undefined,
+): caller is Caller {
+  if (caller instanceof Promise) return false;
+  if (caller !== ANONYMOUS) return isShortAsciiName(caller.username);
+  return certificateName === undefined || isShortAsciiName(certificateName);
 }
 
-/** Returns the caller for the header of an entry. An anonymous caller is left out. */
-function entryCallerOf(caller: Caller): Caller | undefined {
-  return caller === ANONYMOUS ? undefined : caller;
+/** Returns who is named in the header of an entry: the user, or else the client's certificate. */
+function senderOf(caller: Caller, certificateName: string | undefined): EntrySender | undefined {
+  return caller === ANONYMOUS ? certificateName : caller;
 }
 
 /**

@@ -8,6 +8,8 @@
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
 import { LOGGED_REQUEST_BYTES_MAX } from "../../../base/limits.ts";
+import { EntryParts } from "../../../base/proto/entry-parts.ts";
+import { certificateFieldSize } from "../../../base/proto/fast/entry-header.ts";
 import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.ts";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { bigintOf, type RequestId } from "../../../base/proto/request-id.ts";
@@ -68,10 +70,12 @@ export class LoggedRequests {
     this.assertAccepting(isRevocation);
 
     const id = this.#dependencies.requestIds.next();
+    const context = typeof scope === "object" ? scope : undefined;
+    const certificateName = username === "" ? this.certificateNameOf(context) : undefined;
     const request = {
       ...EMPTY_REQUEST,
       ...fields,
-      header: { ID: bigintOf(id), username, authRevision: revision },
+      header: { ID: bigintOf(id), username, authRevision: revision, certificateName },
     };
     if (request.ID !== 0n) request.ID = request.header.ID;
     const data = InternalRaftRequest.encode(request).finish();
@@ -97,6 +101,16 @@ export class LoggedRequests {
     // A known caller is not awaited, so that its request is queued at once.
     const knownCaller = caller instanceof Promise ? await caller : caller;
     return this.request(fields, knownCaller, context);
+  }
+
+  /**
+   * Returns the name that stands for the user in the entry of a call while authentication is off:
+   * that in the client's verified certificate, if it has one.
+   */
+  certificateNameOf(context: CallContext | undefined): string | undefined {
+    const name = context?.certificateName;
+    const isNamed = name !== undefined && name !== "" && !this.#dependencies.access.isEnabled;
+    return isNamed ? name : undefined;
   }
 
   /** Returns a new request ID, for an entry that is passed to `proposeWithCallback`. */
@@ -203,8 +217,19 @@ export class LoggedRequests {
   #assertNotTooLarge(data: Uint8Array): void {
     const bytesMax = Math.min(this.#dependencies.options.requestBytesMax, LOGGED_REQUEST_BYTES_MAX);
     if (data.length <= bytesMax) return;
+    // etcd's entries have no certificate's name, so the name must not make a request too large.
+    const fitsWithoutName = data.length - certificateFieldBytesOf(data) <= bytesMax;
+    if (fitsWithoutName && data.length <= LOGGED_REQUEST_BYTES_MAX) return;
     throw new RequestError("SERVER_REQUEST_TOO_LARGE", `${data.length} bytes, at most ${bytesMax}`);
   }
+}
+
+/** Returns how many bytes of an entry are the field `certificate_name`. */
+function certificateFieldBytesOf(data: Uint8Array): number {
+  const parts = new EntryParts();
+  parts.read(data);
+  const nameBytes = parts.certificateEnd - parts.certificateStart;
+  return nameBytes === 0 ? 0 : certificateFieldSize(nameBytes);
 }
 
 /**

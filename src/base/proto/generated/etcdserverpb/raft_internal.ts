@@ -38,6 +38,8 @@ export interface RequestHeader {
   /** The user who sent the request, and the auth revision at which the user was authenticated; the applier checks both again. */
   username: string;
   authRevision: number;
+  /** Walnut's own field, which etcd ignores. Without authentication, it has the common name in the client's verified certificate. No check reads it. */
+  certificateName?: string | undefined;
 }
 
 /** One of the requests is set. Fields are ordered by their numbers, which is the order in which Go writes them. */
@@ -94,7 +96,7 @@ export interface InternalAuthenticateRequest {
 }
 
 function createBaseRequestHeader(): RequestHeader {
-  return { ID: 0n, username: "", authRevision: 0 };
+  return { ID: 0n, username: "", authRevision: 0, certificateName: undefined };
 }
 
 export const RequestHeader: MessageFns<RequestHeader> = {
@@ -107,6 +109,9 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     }
     if (message.authRevision !== 0) {
       writer.uint32(24).uint64Number(message.authRevision);
+    }
+    if (message.certificateName !== undefined) {
+      writer.uint32(8002).string(message.certificateName);
     }
     return writer;
   },
@@ -133,6 +138,11 @@ export const RequestHeader: MessageFns<RequestHeader> = {
           message.authRevision = reader.uint64Number();
           continue;
         }
+        case 1000: {
+          if (tag !== 8002) reader.wrongWireType(tag);
+          message.certificateName = reader.string();
+          continue;
+        }
       }
       reader.skip(tag);
     }
@@ -151,6 +161,9 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     if (message.authRevision !== 0) {
       obj.auth_revision = globalThis.Number(message.authRevision);
     }
+    if (message.certificateName !== undefined) {
+      obj.certificate_name = message.certificateName;
+    }
     return obj;
   },
 
@@ -162,6 +175,7 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     message.ID = (object.ID !== undefined && object.ID !== null) ? exactBigint(object.ID, "an ID") : 0n;
     message.username = object.username ?? "";
     message.authRevision = object.authRevision ?? 0;
+    message.certificateName = object.certificateName ?? undefined;
     return message;
   },
 };

@@ -14,7 +14,7 @@
  * the log ends before the database's index.
  */
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
-import { EntryType } from "../../../base/proto/raft.ts";
+import { EntryType, type Entry } from "../../../base/proto/raft.ts";
 import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
 import { RequestTimes, type TimeSource } from "../times/request-times.ts";
 import { AdmissionTables, isAuthKind } from "./admission-tables.ts";
@@ -101,6 +101,15 @@ export class Admission {
     if (!isRestore) return;
     this.#noteDivergence(index);
     this.#dropTables();
+  }
+
+  onRestore(): void {
+    this.onSnapshot(this.lastIndex);
+  }
+
+  follow({ type, term, index, data }: Entry): Mark {
+    this.onEntry({ type, term, index, dataStart: 0, dataEnd: data.length } as EntryFields, data);
+    return this.marks.of(index);
   }
 
   /** Marks an entry. Returns false, and does nothing, if the entry was followed before. */

@@ -1,21 +1,46 @@
-/** Infers the outcomes of the entries that a member has not recorded. */
+/**
+ * Infers the outcomes of the entries that a member has not recorded, because etcd or an earlier
+ * release has applied them. A replay cannot tell them either, once the log's beginning is purged.
+ *
+ * The inference proves what it can, and leaves the rest open. It has three kinds of evidence:
+ *
+ * - Users, alarms and leases show whether a request was admitted (`admission.ts`).
+ * - The versions of a key decide the compares on it, and so the branches (`log-pass.ts`).
+ * - Each request that changes a key raises the revision by one. So known revisions show which
+ *   requests took effect (`revision-bounds.ts`). They come from the record, from `db`, which has
+ *   the rows of each revision since its last compaction, and from runs of compares that confirm
+ *   each other. Those runs are the one assumption that is made (`revision-runs.ts`).
+ *
+ * Each kind improves the others, so the log is read in several passes, until one shows little that
+ * is new. Memory grows by some bytes for each entry, and for a limited number of keys.
+ *
+ * The files of this directory number the entries of a stretch (`stretch.ts`) by their position: 1
+ * is its first entry, and 0 stands for everything before it.
+ */
 import { CodedError, describeError } from "../../../base/errors.ts";
+import { kibibytes } from "../../../base/units.ts";
 import { type BaseFile, liveCopyOf, readOrCopy } from "../../../recovery/replay/base-files.ts";
 import type { ReplayDependencies } from "../../../recovery/replay/replay.ts";
 import { tableOf, withDatabaseFile } from "../../../storage/data-directory/database-file.ts";
-import { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
+import { visitRows } from "../../../storage/data-directory/database-rows.ts";
 import { readFinalEntries } from "../entries/final-entries.ts";
-import { type KnownOutcome, OPEN_OUTCOME } from "../entries/known-outcome.ts";
-import type { LogEntry } from "../entries/log-entry.ts";
+import type { KnownOutcome } from "../entries/known-outcome.ts";
+import type { EntryRange, LogEntry } from "../entries/log-entry.ts";
 import type { LogSource } from "../log-source.ts";
 import { Admission } from "./admission.ts";
+import { outcomeOfMark } from "./evidence.ts";
 import { KnownState } from "./known-state.ts";
-import { outcomeOf } from "./marks.ts";
+import { pathsOf, requestOf } from "./request-paths.ts";
+import { Contradiction } from "./revision-bounds.ts";
+import { Stretch } from "./stretch.ts";
+
+/** A followed key takes about 1 KiB, and all of them may take an eighth of the memory. */
+const MEMORY_BYTES_PER_KEY = kibibytes(8);
+const KEYS_MAX = 250_000;
 
 export interface InferOptions {
   /** The path of a scratch file. The caller removes it, and its `liveCopyOf`. */
   readonly scratch: string;
-  readonly toIndex?: number | undefined;
   /** The inference waits for a returned promise. */
   readonly onProgress: (done: number, total: number) => void | Promise<void>;
 }
@@ -30,75 +55,166 @@ export interface InferredOutcomes {
   replayableTo(baseIndex: number): number;
   /** The source's databases, oldest first. */
   readonly databases: readonly BaseFile[];
-  /** Sentences for the user about the files that could not be read. */
+  /** Sentences for the user about the files that could not be used. */
   readonly problems: readonly string[];
 }
 
 export async function inferOutcomes(
   dependencies: ReplayDependencies,
   source: LogSource,
-  { scratch, onProgress }: InferOptions,
+  options: InferOptions,
 ): Promise<InferredOutcomes> {
-  const problems: string[] = [];
-  const databases: BaseFile[] = [];
-  const noteProblem = (error: unknown): void => {
-    if (!(error instanceof CodedError)) throw error;
-    problems.push(`the outcomes of some requests are not known: ${describeError(error)}`);
-  };
-
-  const runPass = async (senders?: Admission["senders"]): Promise<Admission> => {
-    const states = [new KnownState()];
-    for (const { path } of databases) {
-      await withDatabaseFile(dependencies, path, (read) => {
-        states.push(new KnownState(tableOf(read)));
-      }).catch(noteProblem);
-    }
-    const admission = new Admission(states, senders);
-    await readFinalEntries(
-      dependencies,
-      source,
-      {},
-      {
-        onEntries: (entries) => entries.forEach((entry) => follow(admission, entry)),
-        onRestore: () => admission.onSnapshot(admission.lastIndex),
-        onPause: async ({ bytesRead, bytesTotal }) => {
-          await onProgress(bytesRead, bytesTotal);
-          return true;
-        },
-      },
-    );
-    admission.end();
-    return admission;
-  };
-
-  let admission = await runPass();
-  if (admission.lacksState) {
-    for (const path of new Set([source.base, source.db])) {
-      if (path === undefined || (await dependencies.disk.stat(path))?.kind !== "file") continue;
-      await readOrCopy(dependencies, path, liveCopyOf(scratch)).then((file) => {
-        if (file.consistentIndex > 0) databases.push(file);
-      }, noteProblem);
-    }
-    databases.sort((a, b) => a.consistentIndex - b.consistentIndex);
-    admission = await runPass();
-  }
-  if (admission.lacksSender) admission = await runPass(admission.senders);
-
-  return {
-    outcomeOf: (entry) => {
-      follow(admission, entry);
-      const { outcome, error, succeeded } = outcomeOf(admission.marks.of(entry.index));
-      return { ...OPEN_OUTCOME, verdict: outcome, rejection: error, branches: [succeeded] };
-    },
-    replayableTo: (baseIndex) => admission.replayableTo(baseIndex),
-    databases,
-    problems,
-  };
+  const inference = new Inference(dependencies, source, options);
+  await inference.run();
+  return inference;
 }
 
-const sharedFields = new EntryFields();
+class Inference implements InferredOutcomes {
+  readonly databases: BaseFile[] = [];
+  readonly problems: string[] = [];
 
-function follow(admission: Admission, { type, term, index, data }: LogEntry): void {
-  Object.assign(sharedFields, { type, term, index, dataStart: 0, dataEnd: data.length });
-  admission.onEntry(sharedFields, data);
+  readonly #dependencies: ReplayDependencies;
+  readonly #source: LogSource;
+  readonly #options: InferOptions;
+  readonly #stretches: Stretch[] = [];
+  #admission = new Admission([]);
+
+  constructor(dependencies: ReplayDependencies, source: LogSource, options: InferOptions) {
+    this.#dependencies = dependencies;
+    this.#source = source;
+    this.#options = options;
+  }
+
+  async run(): Promise<void> {
+    // The databases are read first, so that the log of a running member has all their entries.
+    this.#admission = new Admission([new KnownState(), ...(await this.#readDatabases())]);
+    await this.#survey();
+
+    for (const stretch of this.#stretches) {
+      if (!stretch.needsPass) continue;
+      try {
+        await this.#prepare(stretch);
+        while (stretch.needsPass) await this.#runPass(stretch);
+      } catch (error) {
+        if (!(error instanceof Contradiction)) throw error;
+        stretch.giveUp();
+        const index = stretch.firstIndex + error.position - 1;
+        this.#noteProblem(`the log and the database do not fit together near entry ${index}`);
+      }
+    }
+  }
+
+  outcomeOf(entry: LogEntry): KnownOutcome {
+    const { index } = entry;
+    const request = requestOf(entry);
+    const stretch = this.#stretches.find((each) => each.has(index));
+    const mark =
+      stretch === undefined ? this.#admission.follow(entry) : this.#admission.marks.of(index);
+    return stretch?.outcomeOf(index, request, mark) ?? outcomeOfMark(mark, pathsOf(request));
+  }
+
+  replayableTo(baseIndex: number): number {
+    return this.#admission.replayableTo(baseIndex);
+  }
+
+  /** Finds the databases that have a consistent index, and returns their states, oldest first. */
+  async #readDatabases(): Promise<KnownState[]> {
+    const dependencies = this.#dependencies;
+    const states: KnownState[] = [];
+    for (const path of new Set([this.#source.base, this.#source.db])) {
+      if (path === undefined || (await dependencies.disk.stat(path))?.kind !== "file") continue;
+      try {
+        const file = await readOrCopy(dependencies, path, liveCopyOf(this.#options.scratch));
+        if (file.consistentIndex === 0) continue;
+        states.push(
+          await withDatabaseFile(dependencies, file.path, (read) => new KnownState(tableOf(read))),
+        );
+        this.databases.push(file);
+      } catch (error) {
+        this.#noteError(error);
+      }
+    }
+    this.databases.sort((a, b) => a.consistentIndex - b.consistentIndex);
+    return states.sort((a, b) => a.index - b.index);
+  }
+
+  /** Reads the log once, to find its stretches and its keys, and which requests were admitted. */
+  async #survey(): Promise<void> {
+    const stretches = this.#stretches;
+    const appliedIndex = this.databases.at(-1)?.consistentIndex ?? 0;
+    const memoryBytes = this.#dependencies.memoryLimitBytes?.() ?? Infinity;
+    let keysLeft = Math.min(KEYS_MAX, memoryBytes / MEMORY_BYTES_PER_KEY);
+
+    const onEntry = (entry: LogEntry): void => {
+      const { index, term, isCommitted } = entry;
+      if (!isCommitted && index > appliedIndex) return;
+      if (stretches.at(-1)?.lastIndex !== index - 1) {
+        keysLeft -= stretches.at(-1)?.keyCount ?? 0;
+        stretches.push(new Stretch(index, keysLeft));
+      }
+      this.#admission.follow(entry);
+      stretches.at(-1)!.survey(term, requestOf(entry), recordOf(entry));
+    };
+    await this.#readLog({}, onEntry, () => {
+      this.#admission.onRestore();
+      for (const stretch of stretches) stretch.startsEmpty = false;
+    });
+    this.#admission.end();
+  }
+
+  async #prepare(stretch: Stretch): Promise<void> {
+    const database = stretch.prepare(this.databases);
+    if (database === undefined) return;
+    try {
+      await visitRows(this.#dependencies, database.path, Infinity, (rows) => {
+        for (const row of rows) stretch.addRow(row);
+        return this.#options.onProgress(rows.at(-1)?.revision ?? 0, database.revision);
+      });
+    } catch (error) {
+      // A part of the rows would look as if the other keys were missing.
+      this.#noteError(error);
+      stretch.prepare([]);
+    }
+  }
+
+  async #runPass(stretch: Stretch): Promise<void> {
+    const { marks } = this.#admission;
+    let nextIndex = stretch.firstIndex;
+    stretch.beginPass();
+    await this.#readLog({ toIndex: stretch.lastIndex }, (entry) => {
+      if (entry.index !== nextIndex) return;
+      nextIndex++;
+      stretch.follow(requestOf(entry), marks.of(entry.index), recordOf(entry));
+    });
+    stretch.endPass();
+  }
+
+  async #readLog(
+    range: EntryRange,
+    onEntry: (entry: LogEntry) => void,
+    onRestore?: () => void,
+  ): Promise<void> {
+    await readFinalEntries(this.#dependencies, this.#source, range, {
+      onEntries: (entries) => entries.forEach((entry) => onEntry(entry)),
+      onRestore: () => onRestore?.(),
+      onPause: async ({ bytesRead, bytesTotal }) => {
+        await this.#options.onProgress(bytesRead, bytesTotal);
+        return true;
+      },
+    });
+  }
+
+  /** The requests can be shown without their outcomes, so a damaged database is no failure. */
+  #noteError(error: unknown): void {
+    if (!(error instanceof CodedError)) throw error;
+    this.#noteProblem(describeError(error));
+  }
+
+  #noteProblem(reason: string): void {
+    this.problems.push(`the outcomes of some requests are not known: ${reason}`);
+  }
+}
+
+function recordOf({ isRecorded, outcome }: LogEntry): KnownOutcome | undefined {
+  return isRecorded ? outcome : undefined;
 }

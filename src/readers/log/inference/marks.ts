@@ -66,6 +66,11 @@ export function isRejected(mark: Mark): boolean {
   return mark.startsWith(REJECTED_PREFIX);
 }
 
+/** Returns the code of the error, if the mark is a rejection. */
+export function maybeRejectionOf(mark: Mark): string | undefined {
+  return isRejected(mark) ? mark.slice(REJECTED_PREFIX.length) : undefined;
+}
+
 /** Whether a mark leaves a question open, which a replay could answer. */
 export function isOpen(mark: Mark): boolean {
   return mark === "unknown" || mark === "admitted" || mark === "accepted";

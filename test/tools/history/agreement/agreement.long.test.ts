@@ -14,7 +14,8 @@ import { Walnut } from "../../../../src/embedding/exports.ts";
 import { CommandRunner } from "../../../support/command-runner.ts";
 import { directoryCount } from "../../../support/log-roles.ts";
 import { chooseSeed } from "../../../support/random.ts";
-import { ageMember, segmentsOf, sendFiller, SHAPES } from "./aged-member.ts";
+import { ageMember, PASSWORD, segmentsOf, sendFiller, SHAPES } from "./aged-member.ts";
+import { KEYS } from "./requests.ts";
 import { checkTools } from "./statements.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-agreement-"));
@@ -79,6 +80,22 @@ for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
         const copy = copyWithoutRecord(dataDir, name.replace(" ", "-"), deletedShare);
         await checkTools(t, `with ${name} record`, on(copy), (tally) => tally.assertNothingWrong());
       }
+
+      await using running = await start(dataDir, 0);
+      const url = running.clientUrls[0]!;
+      const login = `--user=root:${PASSWORD}`;
+      const remote = {
+        ...on(dataDir),
+        source: ["--endpoints", url, login],
+        undoSource: [url, login],
+      };
+      await checkTools(t, "through --endpoints", remote, (tally) => tally.assertAllKnown());
+      await t.test("history prints the same through --endpoints", async () => {
+        for (const key of KEYS) {
+          const expected = await runner.start(["history", dataDir, key]).ended;
+          assert.deepEqual(await runner.start(["history", ...remote.source, key]).ended, expected);
+        }
+      });
     });
   }
 }

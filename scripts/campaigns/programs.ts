@@ -298,7 +298,7 @@ export const CAMPAIGNS: Readonly<Record<string, Program>> = {
     "runs scripts of etcd's raft library; takes their folder",
   ),
   page: program(
-    "node --test --test-concurrency=2 --test-timeout=480000 test/campaigns/page/page.ts test/campaigns/page/live.ts test/campaigns/page/timeline.ts test/campaigns/page/users.ts test/campaigns/page/commands.ts test/campaigns/page/exact-undo.ts test/campaigns/page/reload.ts test/campaigns/page/secured.ts test/campaigns/page/failing-store.ts",
+    "node --test --test-concurrency=2 --test-timeout=480000 test/campaigns/page/page.ts test/campaigns/page/live.ts test/campaigns/page/timeline.ts test/campaigns/page/users.ts test/campaigns/page/commands.ts test/campaigns/page/exact-undo.ts test/campaigns/page/dragged-ranges.ts test/campaigns/page/reload.ts test/campaigns/page/secured.ts test/campaigns/page/failing-store.ts",
     "uses the page of walnut open; needs Chromium, etcd and SeaweedFS",
   ),
   chart: program(

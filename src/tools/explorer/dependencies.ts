@@ -11,6 +11,7 @@ import type { Verdict } from "../../recovery/verdict/verdict.ts";
 import type { OnDamage } from "../../readers/database/salvaged-file.ts";
 import type { Connection } from "../../readers/cluster/command-lines.ts";
 import type { TimeText } from "../../readers/log/time-text.ts";
+import type { RemoteLog } from "../../readers/remote/remote-log.ts";
 import type { VerdictView, WarningsView } from "./views.ts";
 
 /** The formatters of the command line. With them, the page uses the same words as the commands. */
@@ -88,6 +89,12 @@ export interface ServerLocation {
   readonly name?: string;
   /** The flags with which the commands on the page reach the cluster. */
   readonly connection?: Connection;
+  /**
+   * Opens the log that a member serves. The caller closes it.
+   *
+   * @throws RemoteLogError, RpcError
+   */
+  readonly openLog?: (() => Promise<RemoteLog>) | undefined;
   /** Undefined if no backup of the cluster is known. */
   readonly fetchBackup?: FetchBackup | undefined;
 }

@@ -6,19 +6,18 @@ import { equalBytes } from "../../base/binary/bytes.ts";
 import { intervalOfPrefix } from "../../base/key-ranges.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
-import { markText, outcomeOf, type Mark } from "../../readers/log/inference/marks.ts";
 import type { VersionEntry } from "../history/key-version.ts";
 import { SECRET_MASK } from "../../readers/log/kubernetes-secrets.ts";
 import type { KeyWording, Wording } from "./dependencies.ts";
 import { senderOf } from "./sender.ts";
-import type { OutcomeView, RequestView } from "./views.ts";
+import type { RequestView } from "./views.ts";
 import { zonedBounds } from "./zoned-time.ts";
 
 /**
  * An `InternalRaftRequest` in protobuf's JSON, as `walnut log --json` prints it. Bytes are in
  * base64. Only the fields that the page needs are declared.
  */
-export interface RequestJson {
+interface RequestJson {
   readonly put?: WriteJson;
   readonly delete_range?: WriteJson;
   readonly txn?: TxnJson;
@@ -63,18 +62,8 @@ export function requestView(
   return { index, time: zonedBounds(time, wording.time), member: memberName, user: sender, text };
 }
 
-/**
- * Describes whether a request was applied or rejected.
- *
- * @param mark what is known of the request's outcome (`history/outcomes/marks.ts`)
- * @param showsBothBranches whether the request's text lists both branches of a transaction
- */
-export function outcomeView(mark: Mark, showsBothBranches = false): OutcomeView {
-  return { ...outcomeOf(mark), outcomeText: markText(mark, showsBothBranches) };
-}
-
 /** Describes a request in one line. For a transaction, it lists the writes of both branches. */
-export function requestText(wording: KeyWording, request: RequestJson): string {
+function requestText(wording: KeyWording, request: RequestJson): string {
   const writes = writeTexts(wording, request);
   if (request.txn === undefined) return writes[0] ?? requestKindText(request);
   if (writes.length === 0) return "transaction without changes";
@@ -82,23 +71,6 @@ export function requestText(wording: KeyWording, request: RequestJson): string {
   const unlistedCount = writes.length - LISTED_WRITES_MAX;
   const suffix = unlistedCount > 0 ? ` and ${unlistedCount} more` : "";
   return `transaction: ${writes.slice(0, LISTED_WRITES_MAX).join(", ")}${suffix}`;
-}
-
-/** Returns whether the request can create a revision. */
-export function mayChangeKeys(request: RequestJson): boolean {
-  return request.lease_revoke !== undefined || firstWrittenKey(request) !== undefined;
-}
-
-/** Returns the first key that the request may put or delete, or undefined if it names no such key. */
-export function firstWrittenKey(request: RequestJson): Uint8Array | undefined {
-  const key = request.put?.key ?? request.delete_range?.key;
-  if (key !== undefined) return bytesFromBase64(key);
-
-  for (const nestedRequest of nestedRequests(request.txn)) {
-    const nestedKey = firstWrittenKey(nestedRequest);
-    if (nestedKey !== undefined) return nestedKey;
-  }
-  return undefined;
 }
 
 /** Names a request that is no put, deletion or transaction, such as `lease grant`. */

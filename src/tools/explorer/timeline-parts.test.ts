@@ -5,12 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/test-support/seeded-random.ts";
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
-import { compare, op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
 import { numberAxis, timeAxis } from "./timeline/axis.ts";
 import { ChangeTable } from "./timeline/read/change-table.ts";
-import { Change } from "./timeline/read/change.ts";
-import { estimateChange } from "./timeline/read/estimate.ts";
-import { LiveKeys } from "./timeline/read/live-keys.ts";
+import { addCounts, Change, noCounts } from "./timeline/read/change.ts";
 import { MassDeletionFinder } from "./timeline/read/deletions/mass-deletion-finder.ts";
 import { SlicedRead } from "./timeline/read/sliced-read.ts";
 import { prefixArgument } from "./timeline/undo-view.ts";
@@ -33,16 +30,16 @@ test("a table of changes is like an array, also where its pages are in the file"
     const change = changeOf(index, {
       creates: below(3),
       deletes: below(9),
-      low: text(),
+      updates: below(5),
+      puts: below(2),
+      openRequests: below(2),
+      isPrefix: below(2) === 0,
       key: text(),
-      user: text(),
+      user: `user ${below(3)}`,
     });
     table.push(change);
     model.push(change);
     if (below(20) === 0) table.truncate((model.length = Math.max(1, model.length - below(10))));
-    const position = below(model.length);
-    Object.assign(model[position]!, { updates: below(5), key: text(), revision: index });
-    table.setResult(position, model[position]!);
   }
   assert.deepEqual(
     model.map((_, position) => table.get(position)),
@@ -52,13 +49,9 @@ test("a table of changes is like an array, also where its pages are in the file"
     const [start = 0, end = 0] = [below(model.length), below(model.length + 1)].sort(
       (a, b) => a - b,
     );
-    const sum = (kind: "creates" | "updates" | "deletes"): number =>
-      model.slice(start, end).reduce((keys, change) => keys + change[kind], 0);
-    assert.deepEqual(table.sum(start, end), {
-      creates: sum("creates"),
-      updates: sum("updates"),
-      deletes: sum("deletes"),
-    });
+    const total = noCounts();
+    for (const change of model.slice(start, end)) addCounts(total, change);
+    assert.deepEqual(table.sum(start, end), total);
     const value = below(3100);
     assert.equal(
       table.countBelow("index", value),
@@ -154,7 +147,7 @@ test("a burst of deletions is a mass deletion; locks, rollouts and expired event
 });
 
 test("the deletions of two users below one prefix are told apart", () => {
-  const by = (name: string): Partial<Change> => ({ user: utf8FromText(name) });
+  const by = (name: string): Partial<Change> => ({ user: name });
   const steps: Step[] = [
     [0, "deletes", "jobs/single", by("cat")],
     ...repeated(20, (i) => [[2, "deletes", `jobs/a${i}`, by("ann")], [2, "deletes", `jobs/b${i}`, by("bob")]]), // prettier-ignore
@@ -162,20 +155,8 @@ test("the deletions of two users below one prefix are told apart", () => {
   assert.deepEqual(found(steps), ["2-40: 20 jobs/", "1-39: 20 jobs/"]);
 });
 
-test("the end of a lease is not attributed to root, in whose name a leader revokes it", () => {
-  const userOf = (name: string): string | undefined => {
-    const finder = new MassDeletionFinder(true);
-    finder.add(
-      0,
-      changeOf(0, { revision: 2, kind: "revoke", deletes: 30, user: utf8FromText(name) }),
-    );
-    return finder.finish()[0]?.user;
-  };
-  assert.deepEqual([userOf("root"), userOf("ann")], ["", "ann"]);
-});
-
 test("a series of transactions is one deletion, and deletions of ranges stay apart", () => {
-  const transaction = (deletes: number, user = "ann"): Partial<Change> => ({ kind: "mixed", deletes, user: utf8FromText(user) }); // prettier-ignore
+  const transaction = (deletes: number, user = "ann"): Partial<Change> => ({ kind: "mixed", deletes, user }); // prettier-ignore
   const prune: Step[] = [
     ...repeated(23, (i) => [[i, "deletes", `/shop/part-${i}/`, transaction(128)]]),
     [23, "deletes", "/shop/part-0/key", transaction(1, "bob")],
@@ -203,15 +184,6 @@ test("the deletion of a namespace begins where it is marked, and ends with its o
   assert.deepEqual(found(steps), ["1-53: 26 shop"]);
 });
 
-test("keys beyond the limit of memory are forgotten, and that is known", () => {
-  const keys = new LiveKeys(1_000_000);
-  for (let i = 0; i < 20_000; i++) keys.put(utf8FromText(`key/${i}`), BigInt(i % 2));
-  let deleted = 0;
-  keys.deleteRange({ low: utf8FromText("key/"), high: undefined }, () => deleted++);
-  assert.ok(deleted > 1000 && deleted < 20_000, String(deleted));
-  assert.equal(keys.isComplete, false);
-});
-
 test("a sliced read runs only while it is asked to, and cleans up when it is stopped", async () => {
   const events: string[] = [];
   const slices = new SlicedRead(async (own) => {
@@ -235,12 +207,4 @@ test("a prefix is cut where an argument cannot hold it", () => {
   assert.equal(prefixArgument(utf8FromText("größe/")), "größe/");
   assert.equal(prefixArgument(Uint8Array.of(0x61, 0xff, 0x62)), "a");
   assert.equal(prefixArgument(Uint8Array.of(0x61, 0, 0x62)), "a");
-});
-
-test("a put on the condition that its key exists is estimated to change only an existing key", () => {
-  const exists = compare(0, 1, { $case: "version", value: 0 }, "a");
-  const [keys, txn] = [new LiveKeys(), txnRequest({ compare: [exists], success: [op.put("a")] })];
-  assert.equal(estimateChange(keys, 1, { txn })!.creates, 0);
-  keys.put(exists.key, 0n);
-  assert.equal(estimateChange(keys, 2, { txn })!.updates, 1);
 });

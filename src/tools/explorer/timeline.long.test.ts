@@ -21,6 +21,7 @@ import {
   putOf,
   startMemberAt,
 } from "./test-support/timeline-history.ts";
+import { noCounts } from "./timeline/read/change.ts";
 import type {
   ActivityView,
   ChangeView,
@@ -66,14 +67,16 @@ async function checkLostEntry(fixture: Fixture, path: string): Promise<void> {
   assert.equal(damage.length, 1);
   const chart = await activityOf(fixture);
   assert.deepEqual(chart.damage, damage);
-  assert.match(
-    chart.notes.join(" "),
-    /The log lacks the entries \d+ to \d+\. The counts of pale bars are estimated/,
-  );
+  assert.match(chart.notes.join(" "), /The log lacks the entries \d+ to \d+\./);
   const lost = damage[0]!.index + 1;
   const { versions } = await fixture.get<VersionsView>(`versions?key=${idOf("app/config")}`);
   const [newest] = versions;
   const revision = newest!.revision! - (newest!.request!.index - lost);
+  // Nobody knows whose write the lost entry was, so a command for both sides leaves it out.
+  const around = await fixture.get<RangeView>(`range?from=${lost - 1}&to=${lost + 3}`);
+  assert.ok(around.changes.every(({ index }) => index !== lost));
+  assert.match(around.undo!.listing, new RegExp(` --except=(rev:${revision}|${lost})\\b`));
+
   const commandsAt = async (index: number): Promise<readonly (string | undefined)[]> =>
     (await fixture.get<PointInTimeView>(`moment?index=${index}`)).ways.map(
       ({ commands }) => commands[0],
@@ -218,7 +221,7 @@ async function writeRandomly(
   return { counts, revision };
 }
 
-test("each request has what it did to the keys: from db, and estimated after a compaction", async (t) => {
+test("each request has what it did to the keys: also after a compaction", async (t) => {
   const scene = await Scene.start(t);
   const { counts, revision } = await writeRandomly(scene.client, 1);
   const live = await scene.open({ client: scene.client, endpoint: scene.endpoint });
@@ -242,16 +245,14 @@ test("each request has what it did to the keys: from db, and estimated after a c
   const revisions = changes.flatMap((change) => change.revision ?? []);
   assert.deepEqual(
     revisions,
-    Array.from({ length: revision - (revision >> 1) }, (_, i) => (revision >> 1) + 1 + i),
+    Array.from({ length: revision - 1 }, (_, i) => 2 + i),
   );
   const { bars, total, axis } = await activityOf(fixture);
-  assert.deepEqual([axis, total], ["entry", stored.total], "the clock stood still");
+  assert.deepEqual([axis, total], ["revision", stored.total], "the clock stood still");
   assert.equal(
     bars.reduce((keys, { deletes }) => keys + deletes, 0),
     total.deletes,
   );
-  const used = bars.filter(({ range }) => range !== null);
-  assert.deepEqual([used[0]!.isEstimate, used.at(-1)!.isEstimate], [true, false]);
 });
 
 test("a transaction whose conditions were not met does not get the revision of the put before it", async (t) => {
@@ -329,6 +330,8 @@ test("bars are at the times of their requests, and a mass deletion belongs to th
     "range?to=x",
     "range?namespace=a%20b",
     "range?deletion=x",
+    "range?prefix=a%00b",
+    "range?user=",
     "activity?first=-1",
   ]) {
     assert.equal((await fetch(`${fixture.server.url}api/${bad}`)).status, 400, bad);
@@ -357,6 +360,46 @@ test("every mass deletion is listed, and the commands have the flags of the sour
   }
 });
 
+test("a filter selects parts of requests, and each of its fields becomes a flag", async (t) => {
+  const scene = await Scene.start(t);
+  const { client } = scene;
+  await putMany(client, "app/a/", 2);
+  await putMany(client, "app/b/", 2);
+  await putMany(client, "big/a/", 1_000);
+  const from = (await changesOf(await scene.open())).at(-1)!.index + 1;
+  const writes = [deletionOf("app/a/key-0"), putOf("app/a/key-1"), deletionOf("app/b/key-0")];
+  await client.txn(TxnRequest.fromPartial({ success: writes.map(operationOf) }));
+  await client.deleteRange(prefixDeletionOf("app/"));
+  await client.deleteRange(prefixDeletionOf("big/"));
+  await scene.stop();
+
+  const fixture = await scene.open();
+  const selected = async (filter: string): Promise<string[]> => {
+    const { changes, undo } = await fixture.get<RangeView>(`range?from=${from}&${filter}`);
+    const rows = changes.map((change) => {
+      const marks = `${change.isPartial ? " in part" : ""}${change.mayDeleteMore ? " or more" : ""}`;
+      return `${change.key.text} ${countsOf(change)}${marks}`;
+    });
+    return [...rows, undo?.listing.replace(`walnut undo ${scene.path} `, "") ?? "no command"];
+  };
+  assert.deepEqual(await selected("prefix=app/a/"), [
+    "app/a/ +0 ~1 -1 in part",
+    "app/a/key-1 +0 ~0 -1 in part",
+    "--from=rev:1006 --to=rev:1007 --prefix=app/a/",
+  ]);
+  assert.deepEqual(await selected("prefix=app/a/key-0&only=deletes"), [
+    "app/a/key-0 +0 ~0 -1 in part",
+    "--from=rev:1006 --to=rev:1006 --prefix=app/a/key-0 --only-deletes",
+  ]);
+  // The record has only the number of so many keys.
+  assert.deepEqual(await selected("prefix=big/a/"), [
+    "big/a/ +0 ~0 -0 in part or more",
+    "--from=rev:1008 --to=rev:1008 --prefix=big/a/",
+  ]);
+  assert.deepEqual(await selected("prefix=other/"), ["no command"]);
+  assert.deepEqual(await selected("user=ann"), ["no command"]);
+});
+
 test("the command of a deletion leaves out what was written between its requests, in parts if that is much", async (t) => {
   const scene = await Scene.start(t);
   const { client } = scene;
@@ -370,16 +413,21 @@ test("the command of a deletion leaves out what was written between its requests
   const fixture = await scene.open();
   const [deletion, ...others] = (await activityOf(fixture)).deletions;
   assert.deepEqual([deletion!.keys, others], [1_004, []]);
-  const partFrom = (from: number): Promise<RangeView> =>
-    fixture.get(
-      `range?from=${from}&to=${deletion!.range.to}&deletion=${deletion!.filter.deletion}`,
-    );
+  const { range, filter } = deletion!;
+  assert.deepEqual(filter, { deletion: range.from, prefix: "app/", onlyDeletes: true });
+  const partFrom = (from: number, only = ""): Promise<RangeView> =>
+    fixture.get(`range?from=${from}&to=${range.to}&deletion=${range.from}&prefix=app/${only}`);
 
-  const first = await partFrom(deletion!.range.from);
-  assert.deepEqual(
-    [first.requests, first.total],
-    [1_002, { creates: 0, updates: 0, deletes: 1_002 }],
+  const whole = await partFrom(range.from, "&only=deletes");
+  assert.deepEqual([whole.requests, whole.next], [1_004, null]);
+  assert.match(
+    whole.undo!.listing,
+    / --from=rev:1007 --to=rev:3013 --prefix=app\/ --only-deletes$/,
   );
+
+  // Without that field, each put between the deletions is an exception.
+  const first = await partFrom(range.from);
+  assert.deepEqual([first.requests, first.total.deletes, first.total.updates], [1_002, 1_002, 0]);
   assert.match(
     first.undo!.listing,
     / --from=rev:1007 --to=rev:3009 --prefix=app\/ --except=rev:1010,1012,.*,3008$/,
@@ -392,7 +440,7 @@ test("the command of a deletion leaves out what was written between its requests
   );
 });
 
-test("a member without changes has an empty chart, and one without db is estimated", async (t) => {
+test("a member without changes has an empty chart, and one without db has the same counts", async (t) => {
   const scene = await Scene.start(t);
   const empty = await activityOf(await scene.open());
   assert.deepEqual([empty.bars, empty.deletions], [[], []]);
@@ -402,12 +450,8 @@ test("a member without changes has an empty chart, and one without db is estimat
   const [long] = await changesOf(await scene.open());
   assert.deepEqual([long!.revision, long!.key.id, long!.key.text.length], [2, "", 501]);
   rmSync(join(scene.path, "member", "snap", "db"));
-  const { total, notes } = await activityOf(await scene.open());
-  assert.equal(total.creates, 1);
-  assert.match(
-    notes.at(-1)!,
-    /^The counts are estimated from the requests, since db cannot be used/,
-  );
+  const { total } = await activityOf(await scene.open());
+  assert.deepEqual(total, { ...noCounts(), creates: 1 });
 });
 
 test("a running server with a large database first shows its newest revisions, and then all", async (t) => {
@@ -420,14 +464,14 @@ test("a running server with a large database first shows its newest revisions, a
   const live = await scene.open({ client, endpoint });
   const first = await live.get<ActivityView>("activity");
   assert.equal(first.progress?.step, "Copying the database");
-  assert.deepEqual(first.total, { creates: 998, updates: 1, deletes: 1_200 });
+  assert.deepEqual(first.total, { ...noCounts(), creates: 998, updates: 1, deletes: 1_200 });
   assert.match(first.notes.join(), /only the newest/);
   const whole = await activityOf(live);
-  assert.deepEqual(whole.total, { creates: 1_220, updates: 1, deletes: 1_200 });
+  assert.deepEqual(whole.total, { ...noCounts(), creates: 1_220, updates: 1, deletes: 1_200 });
   assert.equal(whole.bars.find(({ range }) => range !== null)!.range!.from, 2);
   assert.doesNotMatch(whole.notes.join(), /only the newest/);
 
   await client.compact({ revision: header!.revision - 3, physical: true });
   const compacted = await (await scene.open({ client, endpoint })).get<ActivityView>("activity");
-  assert.deepEqual(compacted.total, { creates: 1, updates: 1, deletes: 1_200 });
+  assert.deepEqual(compacted.total, { ...noCounts(), creates: 1, updates: 1, deletes: 1_200 });
 });

@@ -26,12 +26,22 @@ const browser = await Chromium.start();
 after(() => browser.close());
 
 const SEED = chooseSeed(process.env["WALNUT_SEED"]);
-const SOURCES = ["cluster", "backup", "directory", "database of the cluster"] as const;
+const SOURCES = [
+  "cluster",
+  "backup of the cluster",
+  "backup",
+  "directory",
+  "database of the cluster",
+] as const;
 
 /** Opens the Timeline with the cluster directory in a variable. */
 async function openTimeline(users: UserSite, source: (typeof SOURCES)[number]): Promise<Page> {
   await users.backedUp();
-  const view = source === "database of the cluster" ? "timeline?of=db" : "timeline";
+  const views = new Map([
+    ["database of the cluster", "timeline?of=db"],
+    ["backup of the cluster", "timeline?of=backup"],
+  ]);
+  const view = views.get(source) ?? "timeline";
   const paths = new Map([
     ["backup", ["backup:"]],
     ["directory", [users.site.path("m1", "data")]],
@@ -112,7 +122,10 @@ test("an import that prunes is one deletion, and an expired lease is by nobody",
     if (source === "database of the cluster") continue;
     assert.match(expired!, /25 keys lost their lease \/app\/nodes\/$/);
     const ofLease = await choose(page, massDeletion(1), site.urls[0]!);
-    assert.deepEqual(ofLease.requests, [{ key: "/app/nodes/…", by: "on member m1" }]);
+    assert.deepEqual(
+      ofLease.requests.map(({ key, by }) => [key, by]),
+      [["/app/nodes/…", "on member m1"]],
+    );
     if (source === "directory") {
       await page.evaluate(`location.hash = "#/versions?key=${idOf("/app/nodes/0")}"`);
       await page.until(shows(".deleted .who", "on member m1"));

@@ -50,7 +50,7 @@ for (const [name, { fault, code }] of Object.entries(FAULTS)) {
 
     proxy.set(fault);
     const openingBackup = users.paste("walnut open backup:", variables);
-    const page = await users.open("timeline", variables);
+    const page = await users.open("timeline?of=backup", variables);
     await page.until(shows(".tl-warning", code), undefined, WAIT_MS);
     t.diagnostic(await page.evaluate("document.querySelector('.tl-warning').textContent"));
     assert.deepEqual(await massDeletions(page), ["30 keys deleted /app/shop/"]);
@@ -79,7 +79,7 @@ test("a store that hangs holds up neither the other views nor Ctrl-C", async (t)
   proxy.set({ kind: "hanging" });
   const open = await startOpenWith({ ...users.clusterVariable, ...proxy.env });
   t.after(() => open.stop());
-  const waiting = await browser.open(`${open.url}#/timeline`);
+  const waiting = await browser.open(`${open.url}#/timeline?of=backup`);
   await until(() => proxy.total > 0, "a request to the store");
   await waiting.until(shows("#status", "Fetching the backup"));
 

@@ -1,8 +1,13 @@
 /** Makes a choice on the Timeline as a user does, and reads what the page then shows. */
+import type { Filter } from "../../../src/tools/explorer/timeline/views.ts";
 import type { Page } from "./chromium.ts";
 
 /** A request in the list beside the chart. */
 export interface ListedRequest {
+  /** Its revision; null if it has made none. */
+  readonly revision: number | null;
+  /** What it did, such as `1 updated, 2 deleted`. */
+  readonly effect: string;
   /** Its key, or the prefix of its keys followed by `…`. */
   readonly key: string;
   readonly by: string;
@@ -28,6 +33,46 @@ export async function massDeletions(page: Page): Promise<string[]> {
 /** @param endpoint is typed into the field that a source without a server has */
 export async function choose(page: Page, selector: string, endpoint: string): Promise<ShownChoice> {
   await page.click(selector);
+  return shownChoice(page, endpoint);
+}
+
+/** Drags the mouse across the chart, between two bars that have changes. They count from 1. */
+export async function dragAcross(page: Page, firstBar: number, lastBar: number): Promise<void> {
+  const steps = [
+    ["mousePressed", firstBar],
+    ["mouseMoved", lastBar],
+    ["mouseReleased", lastBar],
+  ] as const;
+  for (const [type, bar] of steps) {
+    const point = await page.evaluate<{ x: number; y: number }>(`(() => {
+      const bar = document.querySelector(".tl-bars > :nth-child(${bar} of :has(i))");
+      bar.scrollIntoView({ block: "nearest" });
+      const { x, y, width, height } = bar.getBoundingClientRect();
+      return { x: x + width / 2, y: y + height / 2 };
+    })()`);
+    await page.send("Input.dispatchMouseEvent", { type, ...point, button: "left", clickCount: 1 });
+  }
+}
+
+/** Fills in the fields above the list, which must be empty. */
+export async function narrow(page: Page, { prefix, user, onlyDeletes }: Filter): Promise<void> {
+  if (prefix !== undefined) {
+    await page.click("#tl-prefix");
+    await page.send("Input.insertText", { text: prefix });
+  }
+  // The menu of a `select` is a window of its own, which the page's events do not reach.
+  if (user !== undefined) {
+    await page.evaluate(`(() => {
+      const select = document.querySelector("#tl-user");
+      select.value = ${JSON.stringify(user)};
+      select.dispatchEvent(new Event("change"));
+    })()`);
+  }
+  if (onlyDeletes === true) await page.click("#tl-deletes");
+}
+
+/** Reads the whole list, and the commands. */
+export async function shownChoice(page: Page, endpoint: string): Promise<ShownChoice> {
   await page.until("document.querySelector('.tl-range:not([aria-busy]) h2')");
   const rowCount = "document.querySelectorAll('.tl-changes li').length";
   while (await page.evaluate("!document.querySelector('.tl-scroller > button').hidden")) {
@@ -42,6 +87,8 @@ export async function choose(page: Page, selector: string, endpoint: string): Pr
   const requests = await page.evaluate<
     ListedRequest[]
   >(`[...document.querySelectorAll(".tl-changes li")].map((item) => ({
+    revision: Number(/revision (\\d+)/.exec(item.querySelector("button").title)?.[1]) || null,
+    effect: item.querySelector(".tl-verb").textContent,
     key: item.querySelector(".tl-key")?.textContent ?? "…",
     by: item.querySelector(".tl-by")?.textContent ?? "",
   }))`);

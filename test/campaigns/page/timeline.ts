@@ -6,7 +6,7 @@
  *     WALNUT_SCREENSHOTS=pictures npm run campaign -- page       also writes pictures of it, light and dark, wide and narrow
  */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
@@ -244,7 +244,7 @@ test("mouse, touch and keyboard choose the same range, and its command undoes ex
   assert.match(await timeline.text(".tl-facts"), /1 updated, 30 deleted in 31 requests/);
   assert.match(
     await timeline.text(".tl-range .tl-warning"),
-    /also reverts what other clients changed.* 1 update\.$/,
+    /the requests of all clients, and the command undoes them all/,
   );
 
   await timeline.press("Escape");
@@ -317,9 +317,16 @@ test(
       if (name === "snapshot") await shell(`walnut snapshot save saved.db --endpoints=${address}`);
       const timeline = await Timeline.open(t, ...source);
       assert.match(await timeline.text(".tl-foot .tl-notes"), /no times.* so the axis shows/);
+      if (name === "server") {
+        assert.match(await timeline.text(".tl-warning"), /^Times and users are missing.* etcd/);
+      }
       await timeline.click(".tl-deletions li:last-child button");
       await timeline.undo(name === "server" ? undefined : address);
       assert.deepEqual(await contentOf(client), wanted, name);
+      assert.deepEqual(
+        readdirSync(folder).filter((file) => file.startsWith("undo-")),
+        [],
+      );
       await timeline.check(name);
     }
   },

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { readArchivedLog } from "../../../src/backup/archive/read-log.ts";
@@ -31,11 +30,6 @@ import {
   WalFixture,
 } from "../../../src/storage/wal/test-support/fixture.ts";
 import { LogBuilder } from "../../../src/storage/wal/test-support/log-builder.ts";
-import type { ExplorerDependencies } from "../../../src/tools/explorer/dependencies.ts";
-import { ChangeTable } from "../../../src/tools/explorer/timeline/read/change-table.ts";
-import { LogFacts, readLogChanges } from "../../../src/tools/explorer/timeline/read/log-changes.ts";
-import { SlicedRead } from "../../../src/tools/explorer/timeline/read/sliced-read.ts";
-import { MemberNames } from "../../../src/readers/log/entries/member-names.ts";
 import { sourceOf } from "../../../src/readers/log/log-source.ts";
 import { readLog } from "../../../src/tools/history/test-support/read-log.ts";
 import { readTouching } from "../../../src/tools/history/touching-entries.ts";
@@ -93,18 +87,6 @@ async function historyOfKey(
     .entries;
 }
 
-async function timelineOf(log: WalFixture): Promise<{ indexes: number[]; gaps: LogFacts["gaps"] }> {
-  const [table, facts] = [new ChangeTable(tmpdir()), new LogFacts(new MemberNames())];
-  const d = machineOf(log.disk).platform as unknown as ExplorerDependencies;
-  const reading = new SlicedRead((slices) =>
-    readLogChanges(d, sourceOf(WAL_DIRECTORY), { table, facts }, slices),
-  );
-  await reading.advance(Infinity, () => undefined);
-  const indexes = Array.from({ length: table.length }, (_, position) => table.get(position).index);
-  table.close();
-  return { indexes, gaps: facts.gaps };
-}
-
 /** etcd saves the record last if committed entries arrive with the snapshot. */
 const ORDERS = [
   "snapshot 1000@3, commit 1000, 1001-1002@3, commit 1001",
@@ -132,10 +114,6 @@ for (const ownLast of [700, 1000, 1100]) {
         (await historyOfKey(log)).map(({ index }) => index),
         [1, 2, 1001, 1002, 1003],
       );
-      assert.deepEqual(await timelineOf(log), {
-        indexes: [1, 2, 1001, 1002, 1003],
-        gaps: [{ first: 3, last: 1000 }],
-      });
       assert.equal(
         (await readEffects(log, WAL_DIRECTORY, 1001, { wanted: "applied" })).applied.length,
         1,

@@ -20,6 +20,7 @@ import { ClusterDir } from "../../../config/cluster-dir/cluster-dir.ts";
 import { issuedBy, userOf } from "../../../config/cluster-dir/issued.ts";
 import { maybeAdministratorDir } from "../../../config/cluster-dir/layout.ts";
 import { cleanEnvironment } from "../../../config/environment/environment.ts";
+import type { RemoteLog } from "../../../readers/remote/remote-log.ts";
 import type { Source } from "../../../readers/source/source.ts";
 import {
   databaseOf,
@@ -33,8 +34,9 @@ import {
   checkBackupFlags,
 } from "../../../cli/sources/backup-flags.ts";
 import { maybeSourceAt, sourceOrEndpoint } from "../../../cli/sources/source.ts";
+import { openRunningLog } from "../../../cli/sources/running-log.ts";
 import { withLog } from "../../../cli/sources/local-source.ts";
-import { globalsOf, parseEndpoints } from "../../../cli/connection/client-flags.ts";
+import { clientsOf, parseEndpoints } from "../../../cli/connection/client-flags.ts";
 import { LOCAL_TIME } from "../../../cli/print/local-time.ts";
 import { note, print, shownKey, withNoteListener } from "../../../cli/print/print.ts";
 import { withDamageNotes, type ReadingPlatform } from "../../../cli/sources/damage-notes.ts";
@@ -153,7 +155,8 @@ async function openCluster(
   flags: OpenFlags,
 ): Promise<number> {
   const endpoints = parseEndpoints(flags.endpoints ?? source.given);
-  const { client } = await globalsOf({ ...flags, endpoints: undefined });
+  const clients = await clientsOf({ ...flags, endpoints: undefined });
+  const client = clients.options;
   const clusterDir = maybeAdministratorDir(flags.clusterDir, cleanEnvironment());
 
   // This connects before the page is served, so a server that does not respond is reported on the
@@ -169,13 +172,19 @@ async function openCluster(
   const closeLive = (): void => {
     closing.abort();
     live.close();
+    clients.close();
   };
 
   try {
     const fetchBackup = maybeFetchBackup(platform, flags, { ...client, endpoints }, closing.signal);
+    const openLog = (): Promise<RemoteLog> => {
+      // The members that the user has named may be down by now, while the page has found another.
+      const urls = new Set([live.location.endpoint, ...endpoints]);
+      return openRunningLog(platform, [...urls].join(","), clients, { keepsCopies: true });
+    };
     // The location has getters, which follow the members that respond. A spread would freeze their
     // values.
-    const location = Object.assign(live.location, { fetchBackup });
+    const location = Object.assign(live.location, { openLog, fetchBackup });
     return await serve(platform, { location, live, closeLive }, flags);
   } finally {
     closeLive();

@@ -3,14 +3,21 @@
  * back. It has four parts:
  *
  * - a chart of the changes over time, in which the user chooses a range of requests;
- * - the list of the requests in that range;
+ * - the list of the requests in that range, with the fields that narrow it;
  * - a panel with the commands that undo the range;
  * - for a data directory, a section that recovers the whole database as of a point in time.
  *
  * This file fetches the data, and keeps the parts consistent with the user's choice. The choice is
  * also kept in the URL, so that it survives a reload and can be bookmarked.
  */
-import type { ActivityView, DamageView, PointInTimeView, RangeView } from "../timeline/views.ts";
+import type {
+  ActivityView,
+  DamageView,
+  Filter,
+  PointInTimeView,
+  Range,
+  RangeView,
+} from "../timeline/views.ts";
 import type { SourceView } from "../views.ts";
 import { linkTo, type Query, searchParamsOf } from "./address.ts";
 import { fetchView } from "./api.ts";
@@ -18,8 +25,9 @@ import { element, errorParagraph, link, viewTitle } from "./dom.ts";
 import { showAsOf } from "./freshness.ts";
 import { ChangeList } from "./timeline/change-list.ts";
 import { Chart } from "./timeline/chart.ts";
-import { type Choice, maybeChoiceOf } from "./timeline/choice.ts";
+import { type Choice, filterOf, maybeRangeOf, queryOfFilter } from "./timeline/choice.ts";
 import { damageParagraph, filesDetails } from "./timeline/files.ts";
+import { FilterForm } from "./timeline/filter-form.ts";
 import { LatestRequest } from "./timeline/latest-request.ts";
 import { pointInTimeContent, pointInTimeForms } from "./timeline/point-in-time.ts";
 import { RangePanel } from "./timeline/range-panel.ts";
@@ -43,7 +51,7 @@ export async function showTimeline(
 ): Promise<void> {
   const page = new TimelinePage(parameters, signal);
   // `of=db` asks for the changes in the database. Without `of`, the changes come from the log.
-  if (isLive && !parameters.has("of")) page.offerServerHistory();
+  if (isLive && parameters.get("of") !== "db") page.offerServerHistory();
   replaceContent([page.element]);
 
   let activity = await page.readActivity();
@@ -63,7 +71,9 @@ class TimelinePage {
    * zoomed.
    */
   readonly #chartQuery: Query;
-  #choice: Choice | undefined;
+  /** The user's choice. Without a range, the filter narrows the latest requests. */
+  #range: Range | undefined;
+  #filter: Filter;
   /** The point in time for `walnut recover`, as the parameter `index` or `time`. */
   #pointInTime: Query | undefined;
   /** What the chart shows. Undefined until the first response. */
@@ -82,15 +92,19 @@ class TimelinePage {
   readonly #pointInTimePanel = element("div", { "aria-live": "polite" });
 
   readonly #chart = new Chart({
-    chooseRange: (range) => this.#choose(range && { range, filter: {} }, "stay"),
-    chooseDeletion: (choice) => this.#choose(choice, "scroll"),
+    chooseRange: (range) => this.#choose(range, this.#filterForAnotherRange(), "stay"),
+    chooseDeletion: (choice) => this.#chooseDeletion(choice),
   });
-  readonly #changeList = new ChangeList({
-    read: (afterIndex) => void this.#readRange(afterIndex, "stay"),
-    choose: (range) => this.#choose({ range, filter: {} }, "stay"),
-  });
+  readonly #filterForm = new FilterForm((filter) => this.#choose(this.#range, filter, "stay"));
+  readonly #changeList = new ChangeList(
+    {
+      readMore: (afterIndex) => void this.#readRange(afterIndex, "stay"),
+      choose: (ends) => this.#choose({ ...this.#listedRange(), ...ends }, this.#filter, "stay"),
+    },
+    this.#filterForm.element,
+  );
   readonly #rangePanel = new RangePanel({
-    choose: (choice) => this.#choose(choice, "stay"),
+    choose: (choice) => this.#choose(choice?.range, choice?.filter ?? {}, "stay"),
     zoomAddress: ({ from, to }) => linkTo("timeline", { ...this.#query(), first: from, last: to }),
     recover: (index) => void this.#showPointInTime({ index }, "scroll"),
   });
@@ -99,7 +113,9 @@ class TimelinePage {
   constructor(parameters: URLSearchParams, signal: AbortSignal) {
     this.#signal = signal;
     this.#chartQuery = pickParameters(parameters, ["of", "axis", "first", "last"]);
-    this.#choice = maybeChoiceOf(parameters);
+    this.#range = maybeRangeOf(parameters);
+    this.#filter = filterOf(parameters);
+    this.#filterForm.show(this.#filter);
     if (parameters.has("index") || parameters.has("time")) {
       this.#pointInTime = pickParameters(parameters, ["index", "time"]);
     }
@@ -111,9 +127,9 @@ class TimelinePage {
   }
 
   /**
-   * Links to the history in the server's own database, until the chart appears. By default the
-   * chart of a server comes from its backup. Backup storage that hangs may merely be slow, so that
-   * read waits for minutes, and the user needs an alternative meanwhile.
+   * Links to the history in the server's own database, until the chart appears. The chart may come
+   * from the server's backup. Backup storage that hangs may merely be slow, so that read waits for
+   * minutes, and the user needs an alternative meanwhile.
    */
   offerServerHistory(): void {
     const serverLink = link(linkTo("timeline", { of: "db" }), SERVER_HISTORY_LABEL);
@@ -136,9 +152,14 @@ class TimelinePage {
 
     this.#chartHeader.replaceChildren(totalsLegend(activity.total), this.#chartLinks(activity));
     this.#chart.show(activity);
-    this.#chart.select(this.#choice?.range);
+    this.#chart.select(this.#range);
+    this.#filterForm.showUsers(activity.users);
     this.#chartFooter.replaceChildren(
-      ...deletionList(activity, (choice) => this.#choose(choice, "scroll")),
+      ...deletionList(
+        activity,
+        (choice) => this.#chooseDeletion(choice),
+        () => this.#choose(undefined, { onlyDeletes: true }, "stay"),
+      ),
       element("p", { class: "tl-notes" }, activity.notes.join(" ")),
     );
     return activity;
@@ -188,8 +209,8 @@ class TimelinePage {
 
   /** Returns the parameters of an address that leads back to the current state of the page. */
   #query(): Query {
-    const choice = this.#choice;
-    return { ...this.#chartQuery, ...choice?.range, ...choice?.filter, ...this.#pointInTime };
+    const filter = queryOfFilter(this.#filter);
+    return { ...this.#chartQuery, ...this.#range, ...filter, ...this.#pointInTime };
   }
 
   /** Writes the current state into the address, without adding an entry to the browser's history. */
@@ -198,16 +219,35 @@ class TimelinePage {
     history.replaceState(undefined, "", linkTo("timeline", this.#query()));
   }
 
-  /** Takes a new choice from any part of the page, and updates all parts. Undefined clears it. */
-  #choose(choice: Choice | undefined, scrolling: Scrolling): void {
-    this.#choice = choice;
+  /** Returns the range of the list: the chosen one, or else all that the chart shows. */
+  #listedRange(): Range {
+    const { first = this.#activity!.first, last = this.#activity!.last } = this.#chartQuery;
+    return this.#range ?? { from: Number(first), to: Number(last) };
+  }
+
+  /** A filter that the user has set stays. That of a mass deletion belongs to its own range. */
+  #filterForAnotherRange(): Filter {
+    const { deletion, namespace } = this.#filter;
+    return (deletion ?? namespace) === undefined ? this.#filter : {};
+  }
+
+  #chooseDeletion({ range, filter }: Choice): void {
+    this.#choose(range, filter, "scroll");
+  }
+
+  /** Takes a new choice from any part of the page, and updates all parts. */
+  #choose(range: Range | undefined, filter: Filter, scrolling: Scrolling): void {
+    this.#range = range;
+    this.#filter = filter;
     this.#updateAddress();
-    this.#chart.select(choice?.range);
+    this.#chart.select(range);
+    this.#filterForm.show(filter);
 
     // While the source is still being read, `showChoiceOfAddress` will fetch the range at the end.
     const isSourceRead = this.#activity?.progress === null;
     if (!isSourceRead) return;
     this.#rangePanel.markOutdated();
+    this.#changeList.markOutdated();
     void this.#readRange(undefined, scrolling);
   }
 
@@ -217,24 +257,24 @@ class TimelinePage {
    * @param afterIndex If given, only the list is continued, after the request with this index.
    */
   #readRange(afterIndex: number | undefined, scrolling: Scrolling): Promise<void> {
-    const choice = this.#choice;
+    const range = this.#range;
+    const filter = this.#filter;
     const activity = this.#activity!;
     const { of, first, last } = this.#chartQuery;
-    const range =
-      choice === undefined
-        ? { from: first, to: last, latest: 1 }
-        : { ...choice.range, ...choice.filter };
-    const only = this.#changeList.showsOnlyDeletes ? "deletes" : undefined;
 
     const show = (result: RangeView): void => {
-      const isChosen = choice !== undefined;
+      const isChosen = range !== undefined;
       const isContinued = afterIndex !== undefined;
       this.#changeList.show(result, { isChosen, isContinued, unit: activity.unit });
-      if (!isContinued) this.#rangePanel.show(activity, choice, result);
+      if (isContinued) return;
+
+      if (isChosen) this.#rangePanel.show(activity, { range, filter }, result);
+      else this.#rangePanel.showHowToChoose(activity, filter, result);
       if (scrolling === "scroll") this.#rangePanel.element.scrollIntoView({ block: "nearest" });
     };
     const showError = (error: unknown): void => this.#rangePanel.showError(error);
-    const query = { of, ...range, after: afterIndex, only };
+    const ends = range ?? { from: first, to: last, latest: 1 };
+    const query = { of, ...ends, ...queryOfFilter(filter), after: afterIndex };
     return this.#rangeRequest.send("range", query, show, showError);
   }
 
@@ -256,7 +296,13 @@ class TimelinePage {
   }
 
   /** Creates the links to the other ways of showing the chart. */
-  #chartLinks({ axis, hasTimes, hasOlderRevisions, hasServer }: ActivityView): HTMLElement {
+  #chartLinks({
+    axis,
+    hasTimes,
+    hasOlderRevisions,
+    hasServer,
+    hasBackup,
+  }: ActivityView): HTMLElement {
     const { of, first, last } = this.#chartQuery;
     const links = element("p", { class: "tl-switches" });
     const addLink = (text: string, query: Query): void =>
@@ -272,11 +318,12 @@ class TimelinePage {
       else addLink("Show by time", { ...current, axis: undefined });
     }
 
-    // `hasServer` says that the chart shows the backup of a running server, and `hasOlderRevisions`
-    // that `db` has changes from before the beginning of the log.
+    // `hasServer` says that the chart shows the log or backup of a running server, and
+    // `hasOlderRevisions` that `db` has changes from before the beginning of the log.
     if (hasServer) addLink(SERVER_HISTORY_LABEL, { of: "db" });
     else if (hasOlderRevisions) addLink("Older changes in db", { of: "db" });
-    if (of === "db") addLink("Back to the log", {});
+    if (hasBackup) addLink("Changes in the backup", { of: "backup" });
+    if (of !== undefined) addLink("Back to the log", {});
     return links;
   }
 }

@@ -4,11 +4,14 @@
  * deletions (`read/deletions/mass-deletion-finder.ts`), and notes on how exact the times and the
  * counts are.
  */
+import { escapeLine } from "../../../base/display/control-characters.ts";
+import { counted } from "../../../base/display/counted.ts";
 import { durationInWords } from "../../../base/display/durations.ts";
 import type { Wording } from "../dependencies.ts";
 import { zoneOffset } from "../zoned-time.ts";
 import { Chart } from "./chart.ts";
 import type { Reading } from "./read/reading.ts";
+import { isArgument } from "./undo-view.ts";
 import type { ActivityView } from "./views.ts";
 
 /** The notes name at most this many gaps in the log. */
@@ -26,8 +29,8 @@ export interface ActivityOptions {
 export type ReadingAge = Pick<ActivityView, "copy" | "asOf">;
 
 /**
- * Returns the chart of what has been read so far. The fields that concern a server's backup,
- * `warnings` and `hasServer`, are left for the caller to set.
+ * Returns the chart of what has been read so far. The fields that concern a running server are left
+ * for the caller to set.
  */
 export function activityView(
   wording: Wording,
@@ -45,7 +48,8 @@ export function activityView(
     start < end ? new Chart(wording, reading, { start, end }, options.prefersTimeAxis) : undefined;
 
   // If the revision of the first change is not known, 0 keeps `hasOlderRevisions` false.
-  const firstRevision = reading.isExact(0, 1) ? table.get(0).revision : 0;
+  const firstRevision = table.length > 0 ? table.get(0).revision : 0;
+  const userNames = [...(log?.users ?? [])].filter(isArgument).sort();
   const timeNotes = chart === undefined ? [] : [timeNote(reading, chart)];
   return {
     progress: reading.slices.progress ?? null,
@@ -61,9 +65,11 @@ export function activityView(
     bars: chart?.bars() ?? [],
     ticks: chart?.axis.ticks ?? [],
     deletions: chart?.deletions() ?? [],
+    users: userNames.map((name) => ({ name, text: escapeLine(name) })),
     notes: [...timeNotes, ...countNotes(reading)],
     warnings: [],
     hasServer: false,
+    hasBackup: false,
     damage: log?.damage ?? [],
     hasOlderRevisions: log !== undefined && stored !== undefined && stored.first < firstRevision,
   };
@@ -101,9 +107,9 @@ function timeNote({ log, source }: Reading, { hasTimes, axisUnits }: Chart): str
     : `etcd logs no times. The times shown come from objects and files: nine of ten are known ${accuracy}.`;
 }
 
-/** Says which changes are missing, and which counts are estimates. */
+/** Says which changes are missing, and which counts are not known. */
 function countNotes(reading: Reading): string[] {
-  const { table, log, stored, slices, isPreview } = reading;
+  const { table, log, stored, problems, isPreview } = reading;
   if (isPreview) {
     return ["These are only the newest revisions. The older revisions are still being read."];
   }
@@ -118,26 +124,22 @@ function countNotes(reading: Reading): string[] {
 
   const notes = log.gaps
     .slice(0, LISTED_GAPS_MAX)
-    .map(({ first, last }) => `The log lacks the entries ${first} to ${last}.`);
+    .map(({ low, high }) => `The log lacks the entries ${low} to ${high}.`);
   const unlistedGaps = log.gaps.length - LISTED_GAPS_MAX;
   if (unlistedGaps > 0) notes.push(`It has ${unlistedGaps} more gaps.`);
 
-  const isComplete = slices.progress === undefined;
-  if (isComplete && table.length > 0 && !reading.isExact(0, table.length)) {
-    notes.push(estimateNote(reading));
+  const { puts, openRequests } = table.sum(0, table.length);
+  if (puts > 0) notes.push("For a written key, it is not known whether it was created or updated.");
+  if (openRequests > 0) {
+    notes.push(
+      `It is not known what ${counted(openRequests, "request")} did, so pale bars may be too short.`,
+      ...problems.map(asSentence),
+    );
   }
   return notes;
 }
 
-/** Says why counts are estimates. The page draws such bars pale. */
-function estimateNote({ matcher, databaseProblem }: Reading): string {
-  // The matcher has looked up the changes at the positions `[start, end)` in `db`
-  // (`read/result-matcher.ts`).
-  const hasExactCounts = matcher !== undefined && matcher.start !== matcher.end;
-  const subject = hasExactCounts ? "The counts of pale bars" : "The counts";
-  const reason =
-    databaseProblem === undefined
-      ? "db does not show what each request did"
-      : `db cannot be used: ${databaseProblem}`;
-  return `${subject} are estimated from the requests, since ${reason}.`;
+/** Gives a message of the command line a capital letter and a full stop. */
+export function asSentence(text: string): string {
+  return `${text[0]!.toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
 }

@@ -11,6 +11,7 @@ import { type Axis, numberAxis, timeAxis, timeLabel } from "./axis.ts";
 import type { SortedColumn } from "./read/change-page.ts";
 import type { MassDeletion } from "./read/deletions/deletion.ts";
 import type { Reading } from "./read/reading.ts";
+import { isArgument, prefixArgument } from "./undo-view.ts";
 import type { ActivityView, BarView, DeletionView, Filter } from "./views.ts";
 
 /**
@@ -66,7 +67,7 @@ export class Chart {
       const barMsMin = log!.timeAccuracy.widthOf(0.5) / 2;
       this.axisKind = "time";
       this.axis = timeAxis(first.axisTime, last.axisTime, barMsMin, wording.time);
-    } else if (reading.isExact(0, table.length)) {
+    } else if (log?.hasAllRevisions ?? true) {
       this.axisKind = "revision";
       this.axis = numberAxis(first.revision, last.revision);
     } else {
@@ -108,7 +109,6 @@ export class Chart {
         label: this.#barLabel(lowValue),
         range: hasChanges ? { from: table.get(start).index, to: table.get(end - 1).index } : null,
         ...table.sum(start, end),
-        isEstimate: hasChanges && !this.#reading.isExact(start, end),
       });
       start = Math.max(start, end);
     }
@@ -157,7 +157,16 @@ export class Chart {
  * Returns the filter that selects a mass deletion within its range. Other clients may have written
  * between its requests. A deletion by a single request needs no filter.
  */
-function filterOf({ from, to, namespace }: MassDeletion): Filter {
+function filterOf({ from, to, namespace, prefix, user }: MassDeletion): Filter {
   if (namespace !== undefined) return { namespace };
-  return from === to ? {} : { deletion: from };
+  if (from === to) return {};
+
+  // `deletion` alone would do, but the other fields spare the command most of its exceptions.
+  const prefixText = prefixArgument(prefix);
+  return {
+    deletion: from,
+    onlyDeletes: true,
+    ...(isArgument(prefixText) ? { prefix: prefixText } : {}),
+    ...(isArgument(user) ? { user } : {}),
+  };
 }

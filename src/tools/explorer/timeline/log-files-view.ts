@@ -6,6 +6,7 @@
 import { joinPath } from "../../../base/platform/paths.ts";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.ts";
 import { contentOf } from "../../../recovery/verdict/rules/own-files.ts";
+import { parseSegmentName, segmentsAmong } from "../../../storage/wal/segment-names.ts";
 import type { ExplorerDependencies } from "../dependencies.ts";
 import { damageLocationText, type LogFacts } from "./read/log-changes.ts";
 import type { DamageView, TimelineView } from "./views.ts";
@@ -16,8 +17,10 @@ export async function readLogFilesView(
   log: LogFacts,
   facts: DirectoryFacts,
 ): Promise<TimelineView> {
+  const files = await disk.list(facts.layout.walDir);
+  const names = segmentsAmong(files.map(({ name }) => name));
   const segments = await Promise.all(
-    log.segments.map(async ({ name, index }) => {
+    names.map(async ({ name, index }) => {
       const status = await disk.stat(joinPath(facts.layout.walDir, name));
       return { name, first: Math.max(1, index), bytes: status?.size ?? 0 };
     }),
@@ -45,7 +48,7 @@ function additionalDamage({ log: strictLog }: DirectoryFacts, log: LogFacts): Da
     const isAlreadyListed = log.damage.some(({ place }) => place === location);
     if (isAlreadyListed) return [];
 
-    const segmentIndex = log.segments.find(({ name }) => name === segment)?.index ?? log.first;
+    const segmentIndex = parseSegmentName(segment)?.index ?? log.first;
     return [{ index: Math.max(log.first, segmentIndex), place: location, reason }];
   });
 }

@@ -10,22 +10,17 @@ import { historyOf } from "../../../recovery/verdict/rules/own-files.ts";
 import { readDatabasePoint } from "../../../storage/data-directory/database-facts.ts";
 import { reachFrom } from "../../../storage/wal/index-ranges.ts";
 import { indexAtTime } from "../../../readers/log/times/index-at-time.ts";
-import { readKeyHistory } from "../../history/key-history.ts";
-import { writeLog } from "../../history/log-lines.ts";
+import type { LogEntry } from "../../../readers/log/entries/log-entry.ts";
+import { readEntries } from "../../../readers/log/entries/read-entries.ts";
 import type { LogSource } from "../../../readers/log/log-source.ts";
-import { isRejected, type Marks } from "../../../readers/log/inference/marks.ts";
 import type { SourceFiles } from "../data-source.ts";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";
-import {
-  firstWrittenKey,
-  mayChangeKeys,
-  outcomeView,
-  type RequestJson,
-  requestText,
-} from "../request-view.ts";
-import { senderOf } from "../sender.ts";
-import type { CommandsView, OutcomeView, RequestView } from "../views.ts";
-import { zonedBounds } from "../zoned-time.ts";
+import { requestView } from "../request-view.ts";
+import type { CommandsView } from "../views.ts";
+import type { ChangeTable } from "./read/change-table.ts";
+import { type Change, mayHaveChangedKeys, revisionBefore } from "./read/change.ts";
+import { maybeDecodeRequest } from "./read/log-changes.ts";
+import { outcomeView } from "./read/outcome-views.ts";
 import type { PointInTimeView } from "./views.ts";
 
 /** The view shows this many entries before the chosen entry, and as many after it. */
@@ -41,21 +36,8 @@ interface PointInTimeSource extends SourceFiles {
   readonly path: string;
   readonly walDir: string | undefined;
   readonly facts: DirectoryFacts;
-  /** The outcome of each request in the log. */
-  readonly marks: Marks;
-}
-
-/** A line of `walnut log --json`. It has either an exact `time`, or the bounds that are known. */
-interface LogLine {
-  readonly index: number;
-  readonly time?: string;
-  readonly after?: string;
-  readonly before?: string;
-  readonly memberName?: string;
-  readonly user?: string;
-  /** Describes a request of Kubernetes. */
-  readonly summary?: string;
-  readonly request: RequestJson | null;
+  /** The changes of the whole log. */
+  readonly table: ChangeTable;
 }
 
 /** A point outside the log is moved to the first or the last entry. */
@@ -77,10 +59,10 @@ export async function readPointInTimeView(
   const index = Math.max(firstIndex, Math.min(wantedIndex, lastIndex));
 
   // 2. Read the requests around it.
-  const lines = await readNearbyLines(dependencies, source.log, index, onProgress);
+  const entries = await readNearbyEntries(dependencies, source.log, index, onProgress);
 
   // 3. Build the commands. If the directory alone is not enough, `recover` needs a snapshot, too.
-  const target = await findRecoveryTarget(dependencies, source, index, lines, onProgress);
+  const target = await findRecoveryTarget(dependencies, source, index);
   if (target === undefined) {
     notes.push(
       "This point in time cannot be recovered from this directory alone: the log does not have every entry since a state that is known. " +
@@ -89,11 +71,10 @@ export async function readPointInTimeView(
   }
   const ways = [recoverCommands(source, index, target ?? `${index} --base backup.db`)];
 
-  const request = lines.find((line) => line.index === index)?.request ?? {};
-  const canUndo = mayChangeKeys(request) && !isRejected(source.marks.of(index));
-  if (canUndo) ways.push(undoCommands(source, index));
+  const change = maybeChangeOf(source.table, index);
+  if (change !== undefined && mayHaveChangedKeys(change)) ways.push(undoCommands(source, index));
 
-  const requests = lines.map((line) => lineView(dependencies.wording, source.marks, line));
+  const requests = entries.flatMap((entry) => entryViews(dependencies.wording, source, entry));
   return { index, requests, ways, notes };
 }
 
@@ -127,59 +108,58 @@ async function findEntryAtTime(
   return { index, notes };
 }
 
-/** Runs the code of `walnut log --json` for the entries around an index, and parses its output. */
-async function readNearbyLines(
+/** Reads the entries around an index. They have only the outcomes that the member has recorded. */
+async function readNearbyEntries(
   dependencies: ExplorerDependencies,
   log: LogSource,
   index: number,
   onProgress: OnProgress,
-): Promise<LogLine[]> {
+): Promise<LogEntry[]> {
   const options = {
     fromIndex: Math.max(1, index - NEARBY_ENTRIES),
     toIndex: index + NEARBY_ENTRIES,
-    // All these entries count as committed, so that `writeLog` marks none as uncommitted.
-    committedTo: index + NEARBY_ENTRIES,
-    json: true,
+    scratch: undefined,
   };
-  const timeText = dependencies.wording.time;
-
-  let output = "";
-  await writeLog({ ...dependencies, timesOf: fileTimes, timeText }, log, options, {
-    write: (bytes) => {
-      output += Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
-      return Promise.resolve(true);
+  const nearby: LogEntry[] = [];
+  await readEntries({ ...dependencies, timesOf: fileTimes }, log, options, {
+    onEntries: (entries) => void nearby.push(...entries),
+    onPause: ({ bytesRead, bytesTotal }) => {
+      onProgress("Reading the log", bytesRead, bytesTotal);
+      return true;
     },
-    // Notes on damage are dropped, because the verdict and the chart already show the damage.
-    note: () => undefined,
-    progress: (done, total) => onProgress("Reading the log", done, total),
   });
-
-  return output
-    .split("\n")
-    .filter((line) => line !== "")
-    .map((line) => JSON.parse(line) as LogLine);
+  return nearby;
 }
 
-function lineView(wording: Wording, marks: Marks, line: LogLine): RequestView & OutcomeView {
-  const { index, time, memberName = "-", user = "", summary, request } = line;
-  const after = time ?? line.after;
-  const before = time ?? line.before;
-  // In `TimeBounds`, 0 and Infinity stand for bounds that are not known.
-  const bounds = {
-    after: after === undefined ? 0 : Date.parse(after),
-    before: before === undefined ? Infinity : Date.parse(before),
-  };
+function maybeChangeOf(table: ChangeTable, index: number): Change | undefined {
+  const position = table.countBelow("index", index);
+  const change = position < table.length ? table.get(position) : undefined;
+  return change?.index === index ? change : undefined;
+}
 
-  const hasElseBranch = (request?.txn?.failure?.length ?? 0) > 0;
-  const showsBothBranches = summary === undefined && hasElseBranch;
-  return {
-    index,
-    time: zonedBounds(bounds, wording.time),
-    member: memberName,
-    user: senderOf(user, request?.lease_revoke !== undefined),
-    text: summary ?? requestText(wording, request ?? {}),
-    ...outcomeView(marks.of(index), showsBothBranches),
-  };
+/** Describes the request of an entry. An entry without a request of a client has no view. */
+function entryViews(
+  wording: Wording,
+  { table }: PointInTimeSource,
+  entry: LogEntry,
+): PointInTimeView["requests"] {
+  const request = entry.parts === undefined ? undefined : maybeDecodeRequest(entry.data);
+  if (request === undefined) return [];
+
+  // The table has the outcomes that were worked out, too, but only for the writes.
+  const outcome =
+    maybeChangeOf(table, entry.index)?.outcome ??
+    outcomeView(entry.outcome, request.txn !== undefined);
+  // The text lists the writes of both branches, so it must say which of them ran.
+  const hasSkippedElse = outcome.succeeded === true && (request.txn?.failure.length ?? 0) > 0;
+  const outcomeText = hasSkippedElse ? "conditions met" : outcome.outcomeText;
+  return [
+    {
+      ...requestView(wording, { ...entry, request }),
+      ...outcome,
+      outcomeText,
+    },
+  ];
 }
 
 /**
@@ -190,8 +170,6 @@ async function findRecoveryTarget(
   dependencies: ExplorerDependencies,
   source: PointInTimeSource,
   index: number,
-  lines: readonly LogLine[],
-  onProgress: OnProgress,
 ): Promise<string | undefined> {
   const history = historyOf(source.facts);
   if (history === undefined) return undefined;
@@ -214,7 +192,7 @@ async function findRecoveryTarget(
 
   // 2. It can also take `db` back to an older revision, unless that revision is compacted.
   if (stored === undefined) return undefined;
-  const revision = await findRevisionAfter(dependencies, source, index, lines, onProgress);
+  const revision = maybeRevisionAfter(source, index);
   const isInDatabase = revision !== undefined && revision >= stored.compactRevision;
   return isInDatabase ? `rev:${revision}` : undefined;
 }
@@ -225,45 +203,21 @@ async function findRecoveryTarget(
  * It is the revision of the last write up to the entry, or else the revision before the next write.
  * The log must have every entry between that write and the entry.
  */
-async function findRevisionAfter(
-  dependencies: ExplorerDependencies,
-  { log, facts }: PointInTimeSource,
+function maybeRevisionAfter(
+  { table, facts }: PointInTimeSource,
   index: number,
-  lines: readonly LogLine[],
-  onProgress: OnProgress,
-): Promise<number | undefined> {
+): number | undefined {
   const ranges = historyOf(facts)?.ranges ?? [];
-  const writes = lines.filter(({ request }) => mayChangeKeys(request ?? {}));
+  const position = table.countBelow("index", index + 1);
 
-  const lastWrite = writes.findLast((line) => line.index <= index);
-  if (lastWrite !== undefined && reachFrom(ranges, lastWrite.index) >= index) {
-    return findRevisionOfWrite(dependencies, log, lastWrite, onProgress);
+  const last = position > 0 ? table.get(position - 1) : undefined;
+  if (last !== undefined && last.revision > 0 && reachFrom(ranges, last.index) >= index) {
+    return last.revision;
   }
 
-  const nextWrite = writes.find((line) => line.index > index);
-  if (nextWrite === undefined || reachFrom(ranges, index) < nextWrite.index) return undefined;
-  const nextRevision = await findRevisionOfWrite(dependencies, log, nextWrite, onProgress);
-  return nextRevision === undefined ? undefined : nextRevision - 1;
-}
-
-/**
- * Returns the revision that a request has made, or undefined if that is not certain. It looks the
- * request up in the history of the first key that the request writes.
- */
-async function findRevisionOfWrite(
-  dependencies: ExplorerDependencies,
-  log: LogSource,
-  line: LogLine,
-  onProgress: OnProgress,
-): Promise<number | undefined> {
-  const key = firstWrittenKey(line.request ?? {});
-  if (key === undefined) return undefined;
-
-  const { versions } = await readKeyHistory({ ...dependencies, timesOf: fileTimes }, log, key, {
-    onProgress: (_step, done, total) => onProgress("Searching the revision", done, total),
-  });
-  const version = versions.find(({ entry, isCertain }) => isCertain && entry?.index === line.index);
-  return version?.revision;
+  const next = position < table.length ? table.get(position) : undefined;
+  if (next === undefined || reachFrom(ranges, index) < next.index) return undefined;
+  return revisionBefore(next) || undefined;
 }
 
 /** @param target the words that follow `--to` */

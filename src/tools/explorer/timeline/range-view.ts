@@ -3,14 +3,12 @@
  * open`, and builds the commands that undo them. The web page requests this as the view `range`.
  */
 import { escapeLine } from "../../../base/display/control-characters.ts";
-import { isOpen } from "../../../readers/log/inference/marks.ts";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.ts";
 import { nameOf } from "../name.ts";
-import { outcomeView } from "../request-view.ts";
 import { zonedBounds, zonedTime } from "../zoned-time.ts";
+import type { NarrowedChange } from "./narrow-change.ts";
 import type { ChangeTable } from "./read/change-table.ts";
-import { type Change, isKeyPrefix, TEXT_BYTES_MAX, totalOf } from "./read/change.ts";
-import { userOf } from "./read/deletions/deletion.ts";
+import { type Change, KEY_BYTES_MAX, mayHaveChangedKeys } from "./read/change.ts";
 import type { Reading } from "./read/reading.ts";
 import { SCAN_BATCH_CHANGES, select, type Selection, type YieldScan } from "./selection.ts";
 import { type UndoOrigin, undoView } from "./undo-view.ts";
@@ -24,12 +22,10 @@ const LISTED_CHANGES_MAX = 100;
  */
 export interface RangeOptions extends Range {
   readonly filter: Filter;
-  /** The list has only the requests whose `Change.index` is above this number. */
+  /** The list continues after the request with this `Change.index`. 0 begins the list. */
   readonly after: number;
   /** Whether the list begins with the newest request, and not with the oldest. */
   readonly listsLatest: boolean;
-  /** Whether the list has only the requests that deleted keys, or may have done so. */
-  readonly listsOnlyDeletions: boolean;
 }
 
 /** @throws SourceError if the filter names a mass deletion that the source does not have */
@@ -48,31 +44,27 @@ export async function readRangeView(
 
   const selection = await select(reading, options, options.filter, yieldScan);
   const changes = await listChanges(table, selection, options, yieldScan);
-  const { total, requests } = await countChanges(table, selection, yieldScan);
 
-  const { start, end, target } = selection;
-  const isEstimate = start !== end && !reading.isExact(start, end);
-  const hasTimes = start < end && log !== undefined;
-  // If the counts are estimates, keys may have changed although the counts are 0.
-  const mayHaveChangedKeys = isEstimate || totalOf(total) > 0;
+  const { start, end, requests, total, target } = selection;
+  const bounds = requests === 0 ? undefined : ([table.get(start), table.get(end - 1)] as const);
   const listedChanges = changes.slice(0, LISTED_CHANGES_MAX);
   return {
     requests,
     total,
-    isEstimate,
-    when: hasTimes ? periodText(wording, table.get(start), table.get(end - 1)) : "",
+    span: bounds === undefined ? null : { from: bounds[0].index, to: bounds[1].index },
+    when: bounds === undefined || log === undefined ? "" : periodText(wording, ...bounds),
     changes: listedChanges.map((change) => changeView(wording, reading, change)),
     hasMore: changes.length > LISTED_CHANGES_MAX,
     scope: scopeText(selection),
-    next: selection.deletion?.nextPartIndex ?? null,
-    undo: target !== undefined && mayHaveChangedKeys ? undoView(origin, target) : null,
+    next: selection.nextPartIndex,
+    undo: target !== undefined && mayHaveChangedKeys(total) ? undoView(origin, target) : null,
   };
 }
 
-/** Says which requests the command covers. The text is empty if it covers the whole range. */
+/** Says what the list does not show about the requests that the command covers. */
 function scopeText({ deletion, target }: Selection): string {
-  if (target?.namespace !== undefined) {
-    return "The command covers all changes of this namespace in the range, whoever made them, and its PersistentVolumes and the other objects that it owned.";
+  if (target?.filter.namespace !== undefined) {
+    return "The command covers the listed changes of this namespace. It also puts back the namespace's PersistentVolumes and the other objects that it owned, which only the plan lists.";
   }
   if (deletion === undefined) return "";
 
@@ -96,83 +88,53 @@ function periodText({ time }: Wording, first: Change, last: Change): string {
   return `${from} to ${to.startsWith(date) ? to.slice(date.length + 1) : to}`;
 }
 
-/** Counts the selected requests, and adds up the keys that they changed. */
-async function countChanges(
-  table: ChangeTable,
-  { start, end, includes }: Selection,
-  yieldScan: YieldScan,
-): Promise<Pick<RangeView, "total" | "requests">> {
-  if (includes === undefined) return { total: table.sum(start, end), requests: end - start };
-
-  const total = { creates: 0, updates: 0, deletes: 0 };
-  let requests = 0;
-  for (let position = start; position < end; position++) {
-    if ((position + 1) % SCAN_BATCH_CHANGES === 0) await yieldScan(position - start, end - start);
-    const change = table.get(position);
-    if (!includes(change)) continue;
-
-    requests++;
-    total.creates += change.creates;
-    total.updates += change.updates;
-    total.deletes += change.deletes;
-  }
-  return { total, requests };
-}
-
 /** Returns the changes for the list. One change beyond the limit shows that there are more. */
 async function listChanges(
   table: ChangeTable,
   selection: Selection,
-  { after, listsLatest, listsOnlyDeletions }: RangeOptions,
+  { after, listsLatest }: RangeOptions,
   yieldScan: YieldScan,
-): Promise<Change[]> {
-  const { end, includes } = selection;
-  const start = Math.max(selection.start, table.countBelow("index", after + 1));
+): Promise<NarrowedChange[]> {
+  let { start, end } = selection;
+  if (after > 0 && listsLatest) end = Math.min(end, table.countBelow("index", after));
+  if (after > 0 && !listsLatest) start = Math.max(start, table.countBelow("index", after + 1));
 
-  const changes: Change[] = [];
+  const changes: NarrowedChange[] = [];
   for (let done = 0; done < end - start && changes.length <= LISTED_CHANGES_MAX; done++) {
     if ((done + 1) % SCAN_BATCH_CHANGES === 0) await yieldScan(done, end - start);
-    const change = table.get(listsLatest ? end - 1 - done : start + done);
-    if (includes !== undefined && !includes(change)) continue;
-
-    // `isLowerBound` says that the request may have deleted more keys than were counted.
-    const mayHaveDeleted = change.deletes > 0 || change.isLowerBound;
-    if (!listsOnlyDeletions || mayHaveDeleted) changes.push(change);
+    const selected = selection.maybeSelect(table.get(listsLatest ? end - 1 - done : start + done));
+    if (selected !== undefined) changes.push(selected);
   }
   return changes;
 }
 
-function changeView(wording: Wording, { log }: Reading, change: Change): ChangeView {
-  const { index, revision, creates, updates, deletes, key } = change;
-
-  // A request whose revision is in `db` was applied, even if the log alone does not prove that.
-  // A mark is what the log proves about a request's outcome, and it is open if that is incomplete
-  // (`history/outcomes/marks.ts`).
-  const mark = log?.admission.marks.of(index) ?? "applied";
-  // The revision is 0 if it is not known. A request that changed nothing has the revision of an
-  // earlier request.
-  const hasOwnRevision = revision > 0 && totalOf(change) > 0;
+function changeView(wording: Wording, { log }: Reading, narrowed: NarrowedChange): ChangeView {
+  const { change, isPartial } = narrowed;
+  const { index, revision, creates, updates, puts, deletes, openRequests, key } = change;
   return {
-    ...outcomeView(hasOwnRevision && isOpen(mark) ? "applied" : mark),
     index,
-    revision: hasOwnRevision ? revision : null,
+    revision: change.hasChanges && revision > 0 ? revision : null,
+    ...change.outcome,
     creates,
     updates,
+    puts,
     deletes,
-    isLowerBound: change.isLowerBound,
+    openRequests,
+    mayDeleteMore: change.mayDeleteMore,
+    isPartial,
     isLeaseEnd: change.kind === "revoke",
-    // The table truncates keys to `TEXT_BYTES_MAX`, so a key of that length may be incomplete.
-    key: nameOf(wording, key, key.length === TEXT_BYTES_MAX),
-    isPrefix: isKeyPrefix(change),
+    // The table truncates keys to `KEY_BYTES_MAX`, so a key of that length may be incomplete.
+    key: nameOf(wording, key, key.length === KEY_BYTES_MAX),
+    isPrefix: change.isPrefix,
     time: log === undefined ? "" : zonedBounds(change, wording.time),
-    by: log === undefined ? "" : senderText(userOf(change), log.memberNames.textOf(change.member)),
+    by: senderText(change),
   };
 }
 
 /** Returns a text such as `by ann on member default`, without the parts that are not known. */
-function senderText(user: string, memberName: string): string {
+function senderText({ user, member }: Change): string {
   const parts: string[] = [];
   if (user !== "") parts.push(`by ${escapeLine(user)}`);
-  if (memberName !== "-") parts.push(`on member ${escapeLine(memberName)}`);
+  if (member !== "") parts.push(`on member ${escapeLine(member)}`);
   return parts.join(" ");
 }

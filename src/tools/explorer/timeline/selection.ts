@@ -3,27 +3,22 @@
  * the arguments by which `walnut undo` names that set. The list, the counts and the command all
  * come from one selection, so they cannot disagree.
  *
- * A choice is one of three things:
- *
- * - A range has all requests in it.
- * - A range with a namespace has the requests that changed objects of that namespace.
- * - A mass deletion (`read/deletions/mass-deletion-finder.ts`) has only its own requests. Other
- *   clients may have written between them, so the command is limited to the deletion's prefix, and
- *   has exceptions for other writes below it.
+ * The prefix, the user, the namespace and "only deletes" each become a flag of the command. Two
+ * things have no flag, and so become exceptions: the requests that pass all these filters but are
+ * not part of a chosen mass deletion, and the entries that the log lacks.
  */
 import { utf8FromText } from "../../../base/binary/text.ts";
-import { hasPrefix } from "../../../base/key-ranges.ts";
 import { SourceError } from "../../../readers/source/source-parts.ts";
-import { type Change, isKeyPrefix, totalOf } from "./read/change.ts";
+import { maybeNarrow, type NarrowedChange } from "./narrow-change.ts";
+import { addCounts, type Change, type Counts, noCounts, revisionBefore } from "./read/change.ts";
 import type { MassDeletion } from "./read/deletions/deletion.ts";
-import { kubernetesObjectOf, mayReachNamespace } from "./read/deletions/kubernetes-keys.ts";
 import type { Reading } from "./read/reading.ts";
-import { prefixArgument, type UndoTarget } from "./undo-view.ts";
+import type { UndoTarget } from "./undo-view.ts";
 import type { Filter, Range } from "./views.ts";
 
 /**
- * With more exceptions, a command would be too long for a shell. A mass deletion that is
- * interrupted more often is therefore undone in parts.
+ * With more exceptions, a command would be too long for a shell. A choice that is interrupted more
+ * often is therefore undone in parts.
  */
 const INTERRUPTIONS_MAX = 1_000;
 
@@ -33,33 +28,38 @@ export const SCAN_BATCH_CHANGES = 50_000;
 /** Reports the progress of a long scan, and lets other work run. */
 export type YieldScan = (done: number, total: number) => Promise<void>;
 
-export interface Selection {
-  /**
-   * The selected requests are among the positions `[start, end)` of the table, which has a `Change`
-   * for each write request (`read/change-table.ts`).
-   */
-  readonly start: number;
-  readonly end: number;
-  /** Tests a change at one of these positions. It is undefined if all of them are selected. */
-  readonly includes: ((change: Change) => boolean) | undefined;
-  /** The arguments of `walnut undo`; undefined if the range of positions is empty. */
-  readonly target: UndoTarget | undefined;
-  /** Is present if a mass deletion was chosen. */
-  readonly deletion?: {
-    readonly user: string;
-    readonly isLeaseEnd: boolean;
-    /** The first request that did not fit into this command; null if all requests did. */
-    readonly nextPartIndex: number | null;
-  };
+/** What a scan of a range has found. */
+interface Scan {
+  /** The position of the first selected request in the table, and the position after the last. */
+  start: number;
+  end: number;
+  /** The number of selected requests, and the sum of their selected parts. */
+  requests: number;
+  readonly total: Counts;
+  readonly interruptions: Interruption[];
+  /** Whether the revision is known of each request in the range, even of those not selected. */
+  hasAllRevisions: boolean;
+  /** The first request that did not fit into this command; null if all requests did. */
+  nextPartIndex: number | null;
 }
 
-/** The two numbers by which `walnut undo` can name a request. */
-type RequestNumbers = Pick<Change, "index" | "revision">;
+export interface Selection extends Readonly<Scan> {
+  /** Returns what is selected of the change at one of the positions `[start, end)`. */
+  readonly maybeSelect: (change: Change) => NarrowedChange | undefined;
+  /** The arguments of `walnut undo`; undefined if no request is selected. */
+  readonly target: UndoTarget | undefined;
+  /** The mass deletion that was chosen. */
+  readonly deletion: MassDeletion | undefined;
+}
 
-/**
- * Two consecutive requests of a mass deletion, between which another request may have changed keys
- * below the deletion's prefix.
- */
+/** The numbers by which `walnut undo` can name a request. A revision is 0 if it is not known. */
+interface RequestNumbers {
+  readonly index: number;
+  readonly revisionBefore: number;
+  readonly revisionAfter: number;
+}
+
+/** Two consecutive selected requests, between which the flags alone may select another request. */
 interface Interruption {
   readonly previous: RequestNumbers;
   readonly next: RequestNumbers;
@@ -72,136 +72,121 @@ export async function select(
   filter: Filter,
   yieldScan: YieldScan,
 ): Promise<Selection> {
-  const { table } = reading;
+  const { table, tables } = reading;
+  const deletion = maybeDeletionOf(reading, filter);
+  const ownIndexes = new Set(deletion?.requests);
+  const isOwn = ({ index }: Change): boolean => deletion === undefined || ownIndexes.has(index);
+  const keyFilter = { ...filter, prefix: utf8FromText(filter.prefix ?? "") };
+  const narrow = (change: Change): NarrowedChange | undefined =>
+    maybeNarrow(tables, change, keyFilter);
+
   const start = table.countBelow("index", range.from);
   const end = table.countBelow("index", range.to + 1);
+  const selectsAll = Object.keys(filter).length === 0 && !hasGap(reading, range.from, range.to);
+  const scan = selectsAll
+    ? { ...emptyScan(start), end, requests: end - start, total: table.sum(start, end) }
+    : await scanRange(reading, { start, end }, { narrow, isOwn }, yieldScan);
 
-  if (filter.deletion !== undefined) {
-    const deletion = reading.deletions.find(({ from }) => from === filter.deletion);
-    if (deletion === undefined) {
-      const detail = "this mass deletion is not on the Timeline any more: choose one from its list";
-      throw new SourceError("INSPECT_NOT_FOUND", detail);
-    }
-    return selectDeletion(reading, deletion, start, end, yieldScan);
-  }
-
-  const { namespace } = filter;
-  const includes =
-    namespace === undefined ? undefined : (change: Change) => isInNamespace(change, namespace);
-  if (start >= end) return { start, end, includes, target: undefined };
-
-  const target = { ...undoRangeOf(table.get(start), table.get(end - 1), []), namespace };
-  return { start, end, includes, target };
+  return {
+    ...scan,
+    maybeSelect: (change) => (isOwn(change) ? narrow(change) : undefined),
+    target: scan.requests === 0 ? undefined : targetOf(reading, scan, filter),
+    deletion,
+  };
 }
 
-/** Selects the requests of a mass deletion at the positions `[start, end)`, or their first part. */
-async function selectDeletion(
-  { table, log }: Reading,
-  deletion: MassDeletion,
-  start: number,
-  end: number,
-  yieldScan: YieldScan,
-): Promise<Selection> {
-  const ownIndexes = new Set(deletion.requests);
-  const prefix = prefixArgument(deletion.prefix);
-  const prefixBytes = utf8FromText(prefix);
+function maybeDeletionOf({ deletions }: Reading, filter: Filter): MassDeletion | undefined {
+  if (filter.deletion === undefined) return undefined;
+  const deletion = deletions.find(({ from }) => from === filter.deletion);
+  if (deletion !== undefined) return deletion;
+  const detail = "this mass deletion is not on the Timeline any more: choose one from its list";
+  throw new SourceError("INSPECT_NOT_FOUND", detail);
+}
 
-  // `selected` has the positions of the first and the last request that are selected so far.
-  // `isInterrupted` says whether another request may have written below the prefix since the last.
-  let selected: { readonly first: number; last: number } | undefined;
+/** Returns whether the log lacks entries between two indexes. They could be anybody's writes. */
+function hasGap({ log }: Reading, after: number, before: number): boolean {
+  return log?.gaps.some(({ low }) => after < low && low < before) ?? false;
+}
+
+function emptyScan(position: number): Scan {
+  return {
+    start: position,
+    end: position,
+    requests: 0,
+    total: noCounts(),
+    interruptions: [],
+    hasAllRevisions: true,
+    nextPartIndex: null,
+  };
+}
+
+/** Visits the positions `[start, end)`, or as many of them as one command can cover. */
+async function scanRange(
+  reading: Reading,
+  { start, end }: Pick<Scan, "start" | "end">,
+  tests: { readonly narrow: Selection["maybeSelect"]; readonly isOwn: (change: Change) => boolean },
+  yieldScan: YieldScan,
+): Promise<Scan> {
+  const scan = emptyScan(start);
+  // `previous` is the last selected request. `isInterrupted` says whether the flags would select
+  // a request since then that is not wanted.
+  let previous: RequestNumbers | undefined;
   let isInterrupted = false;
-  const interruptions: Interruption[] = [];
-  let nextPartIndex: number | null = null;
 
   for (let position = start; position < end; position++) {
     if ((position + 1) % SCAN_BATCH_CHANGES === 0) await yieldScan(position - start, end - start);
-    const change = table.get(position);
-    if (!ownIndexes.has(change.index)) {
-      if (selected !== undefined && !isInterrupted) {
-        isInterrupted = mayWriteBelow(change, prefixBytes);
-      }
+    const change = reading.table.get(position);
+    const next = numbersOf(change);
+    if (next.revisionBefore === 0) scan.hasAllRevisions = false;
+    const narrowed = tests.narrow(change);
+    if (narrowed === undefined) continue;
+    if (!tests.isOwn(change)) {
+      isInterrupted = true;
       continue;
     }
 
-    selected ??= { first: position, last: position };
-    const previous = table.get(selected.last);
-
-    // Entries that this log lacks could be writes of any client.
-    const lacksEntries =
-      log !== undefined &&
-      log.gaps.some((gap) => previous.index < gap.first && gap.first < change.index);
-    if (isInterrupted || lacksEntries) {
-      if (interruptions.length === INTERRUPTIONS_MAX) {
-        nextPartIndex = change.index;
-        break;
+    if (previous === undefined) {
+      scan.start = position;
+    } else if (isInterrupted || hasGap(reading, previous.index, next.index)) {
+      if (scan.interruptions.length === INTERRUPTIONS_MAX) {
+        return { ...scan, nextPartIndex: next.index };
       }
-      interruptions.push({ previous: numbersOf(previous), next: numbersOf(change) });
+      scan.interruptions.push({ previous, next });
     }
+    previous = next;
     isInterrupted = false;
-    selected.last = position;
+    scan.end = position + 1;
+    scan.requests++;
+    addCounts(scan.total, narrowed.change);
   }
-
-  const sharedFields = {
-    includes: (change: Change) => ownIndexes.has(change.index),
-    deletion: { user: deletion.user, isLeaseEnd: deletion.isLeaseEnd, nextPartIndex },
-  };
-  if (selected === undefined) return { ...sharedFields, start, end: start, target: undefined };
-
-  const { first, last } = selected;
-  const target = { ...undoRangeOf(table.get(first), table.get(last), interruptions), prefix };
-  return { ...sharedFields, start: first, end: last + 1, target };
-}
-
-/** Copies the numbers, because a whole `Change` would keep its page of the table in memory. */
-function numbersOf({ index, revision }: Change): RequestNumbers {
-  return { index, revision };
+  return scan;
 }
 
 /**
- * Names the requests from `first` to `last`, except for those within the interruptions.
- *
- * It uses revisions if all the bounds have them, and indexes otherwise. Revisions name exactly the
- * changes that were counted, and `undo` needs no replay for them.
+ * Names the selected requests by their revisions if that is exact, and otherwise by their indexes.
+ * `undo` finds revisions in the database, and needs no replay of the log for them.
  */
-function undoRangeOf(
-  first: Change,
-  last: Change,
-  interruptions: readonly Interruption[],
-): Pick<UndoTarget, "points" | "exceptions"> {
-  const bounds = [first, last, ...interruptions.flatMap(({ previous, next }) => [previous, next])];
-  // A change has the revision 0 if its revision is not known.
-  const field = bounds.every(({ revision }) => revision > 0) ? "revision" : "index";
-  const exceptions = interruptions
-    .map(({ previous, next }) => ({ from: previous[field] + 1, to: next[field] - 1 }))
-    .filter(({ from, to }) => from <= to);
+function targetOf({ table }: Reading, scan: Scan, filter: Filter): UndoTarget {
+  const { start, end, interruptions, hasAllRevisions } = scan;
+  const first = numbersOf(table.get(start));
+  const last = numbersOf(table.get(end - 1));
+  const hasRevisions = hasAllRevisions && first.revisionBefore > 0 && last.revisionAfter > 0;
 
-  if (field === "index") {
-    return { points: { unit: "entry", from: first.index, to: last.index }, exceptions };
-  }
-
-  // A request that changed nothing has the revision of an earlier request, which is not selected.
-  const from = totalOf(first) === 0 ? first.revision + 1 : first.revision;
-  return { points: { unit: "revision", from, to: last.revision }, exceptions };
+  const points: UndoTarget["points"] = hasRevisions
+    ? { unit: "revision", from: first.revisionBefore + 1, to: last.revisionAfter }
+    : { unit: "entry", from: first.index, to: last.index };
+  const exceptions = interruptions.map(({ previous, next }) =>
+    hasRevisions
+      ? { from: previous.revisionAfter + 1, to: next.revisionBefore }
+      : { from: previous.index + 1, to: next.index - 1 },
+  );
+  return { points, exceptions: exceptions.filter(({ from, to }) => from <= to), filter };
 }
 
-/** Returns whether a change may have written a key with the prefix. In doubt, it returns true. */
-function mayWriteBelow(change: Change, prefix: Uint8Array): boolean {
-  const { key, kind, revision } = change;
-  // A change has the revision 0 if its request was not found in `db`. Its keys and counts are then
-  // only estimated from the log.
-  const isEstimate = revision === 0;
-  if (!isEstimate && totalOf(change) === 0) return false;
-
-  // An estimate may have the wrong keys, unless the request names a single key.
-  if (isEstimate && kind !== "put" && kind !== "delete") return true;
-
-  // Of several keys, only the common prefix is known. If that contains `prefix`, any may be below.
-  if (isKeyPrefix(change) && hasPrefix(prefix, key)) return true;
-  return hasPrefix(key, prefix);
-}
-
-/** A request that changed several keys counts if any of them may be in the namespace. */
-function isInNamespace(change: Change, namespace: string): boolean {
-  if (totalOf(change) > 1) return mayReachNamespace(change.key, namespace);
-  return kubernetesObjectOf(change.key)?.namespace === namespace;
+function numbersOf(change: Change): RequestNumbers {
+  return {
+    index: change.index,
+    revisionBefore: revisionBefore(change),
+    revisionAfter: change.revision,
+  };
 }

@@ -1,7 +1,7 @@
 /**
  * Fetches the backup of a running server for the Timeline of `walnut open`, which shows what
- * changed when. A server's API offers only its database, which has neither times nor users. The
- * backup has the log, and therefore both.
+ * changed when. The backup has times and users even if the server does not serve its log
+ * (`server-log.ts`), and it can reach further back.
  */
 import { mkdir, rm } from "node:fs/promises";
 import { CodedError } from "../../../base/errors.ts";

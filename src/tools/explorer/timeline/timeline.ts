@@ -2,10 +2,9 @@
  * The Timeline is a tab on the web page of `walnut open`. It shows what changed when, marks the
  * deletions of many keys at once, and gives the `walnut undo` command for any range of changes.
  *
- * No single file says what each request did. The log has the requests with their times and users,
- * but not their results: it does not say how many keys a deletion found. The database has the
- * results since the last compaction, but neither times nor users. `read/reading.ts` joins the two
- * into one table with a row for each request. The page requests four JSON objects, called views.
+ * The log has each request with its time and its user, and `readers/log/entries/` adds what the
+ * request did. `read/reading.ts` makes a table of that, with a row for each request. Without a log,
+ * the rows are the revisions of the database. The page requests four JSON objects, called views.
  * `activity` and `range` are computed from that table. The other two use the facts about the log
  * that were collected with it:
  *
@@ -30,14 +29,26 @@ import type { ViewRequest } from "../parameters.ts";
 import type { Examination } from "../verdict-view.ts";
 import type { AsOf } from "../views.ts";
 import { zonedTime } from "../zoned-time.ts";
-import { type ActivityOptions, activityView, type ReadingAge } from "./activity-view.ts";
+import {
+  type ActivityOptions,
+  activityView,
+  asSentence,
+  type ReadingAge,
+} from "./activity-view.ts";
 import { readLogFilesView } from "./log-files-view.ts";
 import { NoLogError } from "./no-log-error.ts";
-import { activityOptionsOf, changeOriginOf, pointInTimeOf, rangeOptionsOf } from "./parameters.ts";
+import {
+  activityOptionsOf,
+  type ChangeOrigin,
+  changeOriginOf,
+  pointInTimeOf,
+  rangeOptionsOf,
+} from "./parameters.ts";
 import { type PointInTime, readPointInTimeView } from "./point-in-time-view.ts";
 import { type RangeOptions, readRangeView } from "./range-view.ts";
-import { type ChangeOrigin, Reading } from "./read/reading.ts";
+import { Reading } from "./read/reading.ts";
 import { ServerBackup } from "./server-backup.ts";
+import { ServerLog } from "./server-log.ts";
 import type { ActivityView, PointInTimeView, RangeView, TimelineView } from "./views.ts";
 
 /** A request for the chart reads for about this long before it returns what there is. */
@@ -65,17 +76,16 @@ export class Timeline {
   readonly #dependencies: ExplorerDependencies;
   readonly #source: DataSource;
   readonly #owner: TimelineOwner;
+  readonly #serverLog: ServerLog;
   readonly #backup: ServerBackup;
-  /**
-   * A `Reading` is a table of changes with the work that fills it. There is at most one from the
-   * log, and one from the database alone.
-   */
+  /** A `Reading` is a table of changes with the work that fills it. */
   readonly #readings = new Map<ChangeOrigin, Reading>();
 
   constructor(dependencies: ExplorerDependencies, source: DataSource, owner: TimelineOwner) {
     this.#dependencies = dependencies;
     this.#source = source;
     this.#owner = owner;
+    this.#serverLog = new ServerLog(source.location);
     this.#backup = new ServerBackup(dependencies, source);
   }
 
@@ -109,11 +119,15 @@ export class Timeline {
   }
 
   /**
-   * Fetches the server's backup, if the request needs it. Call this before the read enters the
-   * explorer's queue, so that a bucket that hangs does not hold up the other views.
+   * Opens the server's log or fetches its backup, if the request needs that. Call this before the
+   * read enters the explorer's queue, so that a bucket that hangs does not hold up the other
+   * views.
    */
   async prepare(parameters: URLSearchParams, onProgress: OnProgress): Promise<void> {
-    if (changeOriginOf(parameters) === "log") await this.#backup.maybeSource(onProgress);
+    const origin = changeOriginOf(parameters);
+    if (origin === "database") return;
+    const hasServerLog = origin === "log" && (await this.#serverLog.state()).kind === "open";
+    if (!hasServerLog) await this.#backup.maybeSource(onProgress);
   }
 
   /** Drops all that has been read, so that the next views show the present state of the source. */
@@ -121,6 +135,7 @@ export class Timeline {
     const readings = [...this.#readings.values()];
     this.#readings.clear();
     for (const reading of readings) await reading.close();
+    await this.#serverLog.forget();
     this.#backup.forget();
   }
 
@@ -135,21 +150,40 @@ export class Timeline {
     onProgress: OnProgress,
   ): Promise<ActivityView> {
     const reading = await this.#readSlice(origin, onProgress);
-    const backup = this.#backup.state;
     const age = await this.#ageOf(reading);
     const view = activityView(this.#dependencies.wording, reading, options, age);
-    if (origin === "database") return view;
+    const { location } = this.#source;
+    if (origin === "database" || !isServerLocation(location)) return view;
 
-    switch (backup.kind) {
-      case "none":
-        return view;
-      case "fetched":
-        return { ...view, warnings: backup.warnings.map(asSentence), hasServer: true };
-      case "failed": {
-        const warning = asSentence(`times and users need the cluster's backup. ${backup.problem}`);
-        return { ...view, warnings: [warning] };
-      }
+    const warnings = await this.#serverWarnings(origin, reading);
+    return {
+      ...view,
+      warnings: warnings.map(asSentence),
+      hasServer: reading.log !== undefined,
+      hasBackup: reading.remoteLog !== undefined && location.fetchBackup !== undefined,
+    };
+  }
+
+  /** Says what the reading of a running server lacks, and why. */
+  async #serverWarnings(origin: ChangeOrigin, { remoteLog }: Reading): Promise<readonly string[]> {
+    if (remoteLog?.isCurrent === true) return [];
+    if (remoteLog !== undefined) {
+      return ["the member cannot reach a majority, so its log may lack the newest requests"];
     }
+
+    const backup = this.#backup.state;
+    if (backup.kind === "fetched") return backup.warnings;
+    const warnings: string[] = [];
+    const log = origin === "log" ? await this.#serverLog.state() : undefined;
+    if (log?.kind === "failed") {
+      warnings.push(`times and users are missing, because the log cannot be read. ${log.problem}`);
+    }
+    if (backup.kind === "failed") {
+      warnings.push(
+        `the cluster's backup, which has times and users, cannot be read. ${backup.problem}`,
+      );
+    }
+    return warnings;
   }
 
   /** If the chart is still being read, the range covers only what has been read so far. */
@@ -160,10 +194,11 @@ export class Timeline {
   ): Promise<RangeView> {
     const reading = this.#readings.get(origin) ?? (await this.#readToEnd(origin, onProgress));
     const backup = this.#backup.state;
-    const isFromBackup = origin === "log" && backup.kind === "fetched";
+    const isFromBackup = backup.kind === "fetched" && reading.source === backup.source;
     const undoOrigin = {
       location: this.#source.location,
       backupFlags: isFromBackup ? backup.undoFlags : undefined,
+      member: reading.remoteLog?.endpoint,
     };
     return readRangeView(this.#dependencies, reading, undoOrigin, options, onProgress);
   }
@@ -182,27 +217,33 @@ export class Timeline {
     const { log, db } = await this.#source.files(onProgress);
     if (log === undefined) throw new NoLogError(facts.layout.walDir);
 
-    const reading = await this.#readToEnd("log", onProgress);
-    const { marks } = reading.log!.admission;
-    const source = { ...this.#owner.directory(), log, db, facts, marks };
+    const { table } = await this.#readToEnd("log", onProgress);
+    const source = { ...this.#owner.directory(), log, db, facts, table };
     return readPointInTimeView(this.#dependencies, source, point, onProgress);
   }
 
   /** Reads one more slice. A failed reading is dropped, so the next request starts over. */
   async #readSlice(origin: ChangeOrigin, onProgress: OnProgress): Promise<Reading> {
-    const backupSource = origin === "log" ? await this.#backup.maybeSource() : undefined;
-    const reading = this.#readings.getOrInsertComputed(
-      origin,
-      () => new Reading(this.#dependencies, backupSource ?? this.#source, origin),
-    );
+    const reading = this.#readings.get(origin) ?? (await this.#newReading(origin));
+    this.#readings.set(origin, reading);
     try {
       await reading.slices.advance(SLICE_MS, onProgress);
       return reading;
     } catch (error) {
       this.#readings.delete(origin);
       await reading.close();
+      if (reading.remoteLog !== undefined) await this.#serverLog.forget();
       throw error;
     }
+  }
+
+  async #newReading(origin: ChangeOrigin): Promise<Reading> {
+    if (origin === "database") return new Reading(this.#dependencies, this.#source, "database");
+    const server = origin === "log" ? await this.#serverLog.state() : undefined;
+    if (server?.kind === "open") return new Reading(this.#dependencies, this.#source, server.log);
+
+    const backupSource = await this.#backup.maybeSource();
+    return new Reading(this.#dependencies, backupSource ?? this.#source, "files");
   }
 
   async #readToEnd(origin: ChangeOrigin, onProgress: OnProgress): Promise<Reading> {
@@ -216,11 +257,11 @@ export class Timeline {
 
   /** Returns what a reading is based on, and how old that is. */
   async #ageOf(reading: Reading): Promise<ReadingAge> {
-    // A database is as old as its copy, which another view may have made earlier. A log on disk is
-    // not copied, so it is as old as the reading.
+    // A database is as old as its copy, which another view may have made earlier. A log is not
+    // copied, so it is as old as the reading.
     const { how, time } = await reading.source.asOf();
-    const isOfLocalLog = reading.log !== undefined && how !== "fetched";
-    const asOf = { how, time: isOfLocalLog ? reading.startedAt : time, revision: null };
+    const isOfLog = reading.log !== undefined && how !== "fetched";
+    const asOf = { how, time: isOfLog ? reading.startedAt : time, revision: null };
 
     // Reload fetches a server's backup again, unlike a backup that the user has opened. So the page
     // must treat a server's backup like a copy.
@@ -243,7 +284,8 @@ function describeReading(
   const timeAndEnd = zonedTime(time, wording.time) + (isEndKnown ? `, up to ${end}` : "");
 
   if (isServerLocation(source.location)) {
-    return `A copy of the running server's history as of ${timeAndEnd}`;
+    const subject = log === undefined ? "history" : "log";
+    return `A copy of the running server's ${subject} as of ${timeAndEnd}`;
   }
   if (how === "fetched") return `The backup as fetched at ${timeAndEnd}`;
   if (how === "written") return `A database file as of ${timeAndEnd}`;
@@ -251,9 +293,4 @@ function describeReading(
   const subject = log === undefined ? "history in db" : "log";
   if (source.isInUse) return `A copy of the running member's ${subject} as of ${timeAndEnd}`;
   return `The ${subject} as of ${timeAndEnd}`;
-}
-
-/** Gives a message of the command line a capital letter and a full stop. */
-function asSentence(text: string): string {
-  return `${text[0]!.toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
 }

@@ -14,19 +14,29 @@ export interface Range {
   readonly to: number;
 }
 
-/** Selects some of the requests in a range. An empty filter selects all of them. */
+/**
+ * Selects some of the changes in a range, which may be only a part of a request. A change must pass
+ * each field that is present.
+ */
 export interface Filter {
-  /** Selects the requests that changed objects of this Kubernetes namespace. */
+  readonly prefix?: string;
+  readonly user?: string;
+  readonly onlyDeletes?: true;
+  /** Selects the objects of this Kubernetes namespace. */
   readonly namespace?: string;
   /** Selects the requests of the mass deletion that begins with this request. */
   readonly deletion?: number;
 }
 
-/** The numbers of keys that were created, updated and deleted. */
+/** The numbers of keys that are known to have been created, updated and deleted. */
 export interface CountsView {
   readonly creates: number;
   readonly updates: number;
+  /** The keys that were put, if it is not known whether they were created or updated. */
+  readonly puts: number;
   readonly deletes: number;
+  /** The number of requests that may have changed more keys than are counted. */
+  readonly openRequests: number;
 }
 
 /** How far the reading of the source has come. */
@@ -53,8 +63,6 @@ export interface BarView extends CountsView {
   readonly label: string;
   /** The requests in the bar; null if it has none. */
   readonly range: Range | null;
-  /** Whether the counts of any of these requests are estimated. */
-  readonly isEstimate: boolean;
 }
 
 /** A label on the axis. */
@@ -73,7 +81,7 @@ export interface DeletionView {
   readonly filter: Filter;
   /** The number of deleted keys, or 0 if it is not known. `accuracy` says how exact it is. */
   readonly keys: number;
-  readonly accuracy: "exact" | "about" | "at least";
+  readonly accuracy: "exact" | "about" | "probably at least";
   /** The prefix or the namespace of the keys, in words. */
   readonly what: string;
   /** The user who sent all its requests; empty if there were several users, or none is known. */
@@ -112,13 +120,17 @@ export interface ActivityView {
   readonly ticks: readonly TickView[];
   /** The mass deletions that overlap the chart, the oldest first. */
   readonly deletions: readonly DeletionView[];
+  /** The users by whom a filter can select. `text` is the name without invisible characters. */
+  readonly users: readonly { readonly name: string; readonly text: string }[];
   /** Sentences on how exact the times and the counts are. */
   readonly notes: readonly string[];
   readonly damage: readonly DamageView[];
-  /** For a running server: sentences on what its backup lacks, or why that cannot be read. */
+  /** For a running server: sentences on what its log or backup lacks, or why they cannot be read. */
   readonly warnings: readonly string[];
-  /** Whether the chart shows the backup of a running server. `of=db` shows the server's own data. */
+  /** Whether the chart shows the log or the backup of a running server. `of=db` shows its database. */
   readonly hasServer: boolean;
+  /** Whether the chart shows the log of a server that may have a backup. `of=backup` shows that. */
+  readonly hasBackup: boolean;
   /** Whether `db` has changes from before the beginning of the log. `of=db` shows them. */
   readonly hasOlderRevisions: boolean;
 }
@@ -129,7 +141,9 @@ export interface ChangeView extends CountsView, OutcomeView {
   /** The revision that the request made; null if it made none, or if that is not known. */
   readonly revision: number | null;
   /** Whether the request may have deleted more keys than `deletes` says. */
-  readonly isLowerBound: boolean;
+  readonly mayDeleteMore: boolean;
+  /** Whether the filter leaves out some keys of the request. The counts are then without them. */
+  readonly isPartial: boolean;
   /** Whether the request revokes a lease. An expiry is such a request, too. */
   readonly isLeaseEnd: boolean;
   /** The changed key, or the common prefix of several keys. A truncated key has an empty ID. */
@@ -160,16 +174,16 @@ export interface RangeView {
   /** The number of selected requests. */
   readonly requests: number;
   readonly total: CountsView;
-  /** Whether the counts of any request in the range are estimated. */
-  readonly isEstimate: boolean;
+  /** From the first to the last selected request; null if there is none. */
+  readonly span: Range | null;
   /** The time from the first request to the last; empty without a log or without requests. */
   readonly when: string;
   /** Some of the selected requests. `hasMore` says whether the list continues. */
   readonly changes: readonly ChangeView[];
   readonly hasMore: boolean;
-  /** Sentences on which requests the command covers; empty if it covers the whole range. */
+  /** Sentences on which requests the command covers; empty if the list says all. */
   readonly scope: string;
-  /** The first request of the next part, if a mass deletion is too large for one command. */
+  /** The first request of the next part, if the choice is too large for one command. */
   readonly next: number | null;
   /** Null if the selected requests changed nothing. */
   readonly undo: UndoView | null;

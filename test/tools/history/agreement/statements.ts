@@ -225,12 +225,14 @@ async function askTimeline(subject: Subject, tally: Tally): Promise<void> {
     judgeUser(tally, truth, /^by (\S+)/.exec(change.by)?.[1]);
     judgeOutcome(tally, truth, change);
 
-    // Without a revision, the page shows the counts as estimates.
-    if (!hasChanges) continue;
-    const { creates, updates, deletes, revision, isLowerBound } = change;
-    const isExact = revision !== null && !isLowerBound;
+    // The page says so if a request may have changed more keys, or in another way.
+    const { creates, updates, deletes, puts, openRequests } = change;
+    const isExact = puts === 0 && openRequests === 0;
     const told = isExact ? JSON.stringify({ creates, updates, deletes }) : undefined;
     tally.judge("the counts", place, told, JSON.stringify(countsOf(truth)));
+    if (hasChanges) {
+      tally.judge("the revision", place, change.revision ?? undefined, truth.after.revision);
+    }
   }
 }
 

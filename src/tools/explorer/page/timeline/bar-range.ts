@@ -46,11 +46,13 @@ export function maybeRequestsOfBars(
 /** Describes some bars in words, such as `3 bars from 14:02: 5 created, 120 deleted`. */
 export function describeBars(bars: readonly BarView[], barRange: BarRange): string {
   const describedBars = barsIn(bars, barRange);
-  const counts = { creates: 0, updates: 0, deletes: 0 };
-  for (const { creates, updates, deletes } of describedBars) {
+  const counts = { creates: 0, updates: 0, puts: 0, deletes: 0, openRequests: 0 };
+  for (const { creates, updates, puts, deletes, openRequests } of describedBars) {
     counts.creates += creates;
     counts.updates += updates;
+    counts.puts += puts;
     counts.deletes += deletes;
+    counts.openRequests += openRequests;
   }
 
   const firstLabel = describedBars[0]?.label ?? "";

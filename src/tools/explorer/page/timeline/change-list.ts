@@ -5,15 +5,17 @@
 import type { ActivityView, ChangeView, Range, RangeView } from "../../timeline/views.ts";
 import { linkTo } from "../address.ts";
 import { element, type MaybeElement, on } from "../dom.ts";
-import { numberText } from "../format.ts";
 import { outcomeLabel } from "./outcome.ts";
 import { CHANGE_KINDS, countsText } from "./summary.ts";
 
+const PARTIAL_TEXT = "its other keys are not selected";
+
 /** What the list asks of its page. */
 export interface ListActions {
-  /** Fetches the list again, or with an index, the part that follows that request. */
-  read(afterIndex: number | undefined): void;
-  choose(range: Range): void;
+  /** Fetches the part of the list that follows the request with this index. */
+  readMore(afterIndex: number): void;
+  /** Moves the ends of the chosen range. An end that is missing stays. */
+  choose(ends: Partial<Range>): void;
 }
 
 export interface ListOptions {
@@ -32,7 +34,6 @@ export class ChangeList {
   #lastIndex = 0;
 
   readonly #title = element("h2", {}, "Requests");
-  readonly #onlyDeletesCheckbox = element("input", { type: "checkbox" });
   readonly #items = element("ol", { class: "tl-changes" });
   readonly #moreButton = element("button", { type: "button", hidden: true }, "Show more");
   readonly #emptyNote = element("p", { class: "tl-notes", hidden: true }, "There are none.");
@@ -44,18 +45,18 @@ export class ChangeList {
     this.#moreButton,
   );
 
-  constructor(actions: ListActions) {
+  /** @param filterForm is shown above the list */
+  constructor(actions: ListActions, filterForm: HTMLElement) {
     this.#actions = actions;
-    on(this.#onlyDeletesCheckbox, "change", () => actions.read(undefined));
-    on(this.#moreButton, "click", () => actions.read(this.#lastIndex));
+    on(this.#moreButton, "click", () => actions.readMore(this.#lastIndex));
 
-    const filter = element("label", {}, this.#onlyDeletesCheckbox, " Only deletes");
-    const header = element("div", { class: "tl-head" }, this.#title, filter);
+    const header = element("div", { class: "tl-head" }, this.#title, filterForm);
     this.element = element("section", { class: "tl-card tl-list" }, header, this.#scroller);
   }
 
-  get showsOnlyDeletes(): boolean {
-    return this.#onlyDeletesCheckbox.checked;
+  /** Hides "Show more" until the next `show`, because it would continue the previous list. */
+  markOutdated(): void {
+    this.#moreButton.hidden = true;
   }
 
   show({ changes, hasMore }: RangeView, { isChosen, isContinued, unit }: ListOptions): void {
@@ -72,8 +73,7 @@ export class ChangeList {
     }
 
     this.#lastIndex = changes.at(-1)?.index ?? 0;
-    // The latest requests are listed backwards, and a list can only be continued forwards.
-    this.#moreButton.hidden = !(hasMore && isChosen);
+    this.#moreButton.hidden = !hasMore;
     this.#emptyNote.hidden = this.#items.childElementCount > 0;
   }
 
@@ -82,19 +82,29 @@ export class ChangeList {
       "li",
       { class: `tl-${colourOf(change)}` },
       element("span", { class: "tl-verb" }, effectText(change)),
-      this.#chooseButton(change, unit),
+      this.#chooseButtons(change, unit),
       keyLabel(change),
       timeAndSender(change),
       outcomeLabel(change),
+      change.isPartial ? element("span", { class: "tl-outcome" }, PARTIAL_TEXT) : undefined,
     );
   }
 
-  /** Creates the button with a request's index, which chooses that request alone. */
-  #chooseButton({ index, revision }: ChangeView, unit: ActivityView["unit"]): HTMLElement {
-    let title = `Choose ${unit} ${index}`;
-    if (unit === "entry" && revision !== null) title += `, revision ${revision}`;
-    const button = element("button", { type: "button", title, "aria-label": title }, String(index));
-    return on(button, "click", () => this.#actions.choose({ from: index, to: index }));
+  /** Creates the buttons that choose a request alone, and that make it an end of the range. */
+  #chooseButtons({ index, revision }: ChangeView, unit: ActivityView["unit"]): HTMLElement {
+    const name = `${unit} ${index}`;
+    const revisionText = unit === "entry" && revision !== null ? `, revision ${revision}` : "";
+    const chooseButton = (text: string, title: string, ends: Partial<Range>): HTMLElement => {
+      const button = element("button", { type: "button", title, "aria-label": title }, text);
+      return on(button, "click", () => this.#actions.choose(ends));
+    };
+    return element(
+      "span",
+      { class: "tl-choose" },
+      chooseButton(String(index), `Choose ${name}${revisionText}`, { from: index, to: index }),
+      chooseButton("from", `Begin the range at ${name}`, { from: index }),
+      chooseButton("to", `End the range at ${name}`, { to: index }),
+    );
   }
 }
 
@@ -102,20 +112,20 @@ export class ChangeList {
 function colourOf(change: ChangeView): string {
   const kind = CHANGE_KINDS.findLast(({ field }) => change[field] > 0);
   if (kind !== undefined) return kind.word;
-  // `isLowerBound` says that the request may have deleted more keys than were counted.
-  return change.isLowerBound ? "deleted" : "unchanged";
+  return change.mayDeleteMore ? "deleted" : "unchanged";
 }
 
 /** Says what a request did, such as `updated` or `3 created, 120 deleted`. */
 function effectText(change: ChangeView): string {
-  const { creates, updates, deletes, isLowerBound, isLeaseEnd } = change;
+  const { creates, updates, puts, deletes, openRequests, isLeaseEnd } = change;
   if (change.outcome === "rejected") return "no effect";
-  if (isLowerBound) {
-    return deletes === 0 ? "unknown number deleted" : `at least ${numberText(deletes)} deleted`;
-  }
   if (isLeaseEnd) return `lease ended, ${countsText(change)}`;
 
-  const changesOneKey = creates + updates + deletes === 1;
+  const keyCount = creates + updates + puts + deletes;
+  if (keyCount === 0 && change.mayDeleteMore) {
+    return change.isPrefix ? "unknown number deleted" : "may have deleted";
+  }
+  const changesOneKey = keyCount === 1 && openRequests === 0;
   if (changesOneKey) return CHANGE_KINDS.find(({ field }) => change[field] > 0)!.word;
   return countsText(change);
 }

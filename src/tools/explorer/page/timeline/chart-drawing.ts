@@ -107,7 +107,7 @@ export function progressNote({ step, done, total }: ProgressView): HTMLElement {
 
 /** A key has the same height on both sides of the zero line, unless the deletions would not fit. */
 function scaleOf(bars: readonly BarView[]): Scale {
-  const mostPuts = Math.max(0, ...bars.map(({ creates, updates }) => creates + updates));
+  const mostPuts = Math.max(0, ...bars.map((bar) => bar.creates + bar.updates + bar.puts));
   const mostDeletes = Math.max(0, ...bars.map(({ deletes }) => deletes));
   const upper = roundUpForGrid(mostPuts);
   return { upper, lower: Math.max(upper / UPPER_HEIGHT_RATIO, roundUpForGrid(mostDeletes)) };
@@ -142,14 +142,16 @@ function gridLine(keyCount: number, top: number): HTMLElement {
   return setStyle(line, { top: cssPercent(top) });
 }
 
-function barElement({ creates, updates, deletes, isEstimate }: BarView, scale: Scale): HTMLElement {
+function barElement(bar: BarView, scale: Scale): HTMLElement {
+  const { creates, updates, puts, deletes, openRequests } = bar;
   const created = barSegment("tl-created", creates / scale.upper);
   const updated = barSegment("tl-updated", updates / scale.upper);
+  const written = barSegment("tl-written", puts / scale.upper);
   const deleted = barSegment("tl-deleted", deletes / scale.lower);
   return element(
     "div",
-    { class: isEstimate ? "tl-estimate" : undefined },
-    element("div", { class: "tl-upper" }, created, updated),
+    { class: openRequests > 0 ? "tl-open" : undefined },
+    element("div", { class: "tl-upper" }, created, updated, written),
     element("div", { class: "tl-lower" }, deleted),
   );
 }

@@ -1,8 +1,9 @@
 /**
  * A choice is the set of write requests that the user has selected on the Timeline of `walnut
- * open`, to list or undo them. This file reads it from the page's URL.
+ * open`, to list or undo them. This file reads it from the page's URL, and writes it there.
  */
 import type { Filter, Range } from "../../timeline/views.ts";
+import type { Query } from "../address.ts";
 
 /** The requests in `range` that pass `filter`. */
 export interface Choice {
@@ -11,12 +12,12 @@ export interface Choice {
 }
 
 /**
- * Reads the choice from the parameters of a URL. They give either a range as `from` and `to`, or
- * the `index` of a single entry, to which other views link.
+ * Reads the range from the parameters of a URL. They give either a range as `from` and `to`, or the
+ * `index` of a single entry, to which other views link.
  *
  * @throws Error with a message for the user, if the range is invalid.
  */
-export function maybeChoiceOf(parameters: URLSearchParams): Choice | undefined {
+export function maybeRangeOf(parameters: URLSearchParams): Range | undefined {
   const hasRange = parameters.has("from") || parameters.has("to");
   if (!hasRange && !parameters.has("index")) return undefined;
 
@@ -27,16 +28,25 @@ export function maybeChoiceOf(parameters: URLSearchParams): Choice | undefined {
       "The range in the address is invalid: it needs two numbers, the smaller one first. Open the Timeline from the top of the page.",
     );
   }
+  return { from, to };
+}
 
-  // `namespace` keeps only the requests that changed objects of a Kubernetes namespace. `deletion`
-  // keeps only those of a mass deletion, which it names by the index of its first request.
-  const namespace = parameters.get("namespace");
+export function filterOf(parameters: URLSearchParams): Filter {
   const deletion = parameters.get("deletion");
-  const filter = {
-    ...(namespace === null ? {} : { namespace }),
+  const texts = (["prefix", "user", "namespace"] as const).flatMap((name) => {
+    const text = parameters.get(name) ?? "";
+    return text === "" ? [] : [[name, text] as const];
+  });
+  return {
+    ...Object.fromEntries(texts),
     ...(deletion === null ? {} : { deletion: Number(deletion) }),
+    ...(parameters.get("only") === "deletes" ? { onlyDeletes: true } : {}),
   };
-  return { range: { from, to }, filter };
+}
+
+/** Returns the parameters from which `filterOf` and `walnut open` read a filter. */
+export function queryOfFilter({ onlyDeletes, ...fields }: Filter): Query {
+  return { ...fields, only: onlyDeletes ? "deletes" : undefined };
 }
 
 /** Parses an index or a revision. It accepts up to 15 digits, which a number holds exactly. */

@@ -4,7 +4,7 @@
  * would change, and one that puts the old values back.
  */
 import { shellWord } from "../../../../base/display/shell-word.ts";
-import type { ActivityView, Range, RangeView, UndoView } from "../../timeline/views.ts";
+import type { ActivityView, Filter, Range, RangeView, UndoView } from "../../timeline/views.ts";
 import { singleCommandSection } from "../commands.ts";
 import {
   button,
@@ -32,10 +32,10 @@ export interface RangeActions {
 const WRITING_TITLE = "Put the old values back";
 
 const HOW_TO_CHOOSE =
-  "Drag across the chart, or choose a mass deletion, to get the command that puts the old values back. On the chart, the arrow keys choose a bar, and with Shift several.";
+  "Drag across the chart, or choose a mass deletion or a request in the list, to get the command that puts the old values back. On the chart, the arrow keys choose a bar, and with Shift several.";
 
 const EFFECT_OF_UNDO =
-  "Deleted and updated keys get the value from before the range, unless they were changed again later or their lease is gone. Created keys stay, unless you add --delete-created.";
+  "Each key gets the value from before the listed requests. It is skipped if another request has changed it since, or if its lease is gone. Created keys stay, unless you add --delete-created.";
 
 export class RangePanel {
   readonly element = element("section", { class: "tl-card tl-range" });
@@ -96,26 +96,34 @@ export class RangePanel {
     this.element.setAttribute("aria-busy", "true");
   }
 
-  /** Shows the facts and the commands for a choice. Without one, it explains how to choose. */
-  show({ unit }: ActivityView, choice: Choice | undefined, view: RangeView): void {
-    if (choice === undefined) {
+  /** Explains how to choose a range. With a filter, it offers all requests that pass it. */
+  showHowToChoose({ unit }: ActivityView, filter: Filter, { requests, span }: RangeView): void {
+    const isFiltered = Object.keys(filter).length > 0;
+    if (!isFiltered || span === null) {
       this.#showWithoutRange(remark(HOW_TO_CHOOSE));
       return;
     }
+    const label = `Choose the ${countText(requests, `matching ${nounOf(unit)}`)}`;
+    const chooseAll = button(label, () => this.#actions.choose({ range: span, filter }));
+    this.#showWithoutRange(remark(HOW_TO_CHOOSE), element("p", { class: "tl-all" }, chooseAll));
+  }
 
-    // `scope` says which requests the command covers, and is empty if it covers the whole range.
+  /** Shows the facts and the commands for a choice. */
+  show({ unit, users }: ActivityView, choice: Choice, view: RangeView): void {
+    // `scope` says which requests the command covers, and is empty if the list says all.
     // `next` is the first request that did not fit into the command, or null. `undo` is null if
     // nothing was changed, and its `points` are the range as the command names it.
-    const { requests, total, scope, next, undo } = view;
+    const { requests, scope, next, undo } = view;
     const { from, to } = choice.range;
     this.#firstIndex = from;
-    const filterButton = this.#filterButton(choice);
-    const mayRevertOtherClients = filterButton === undefined && requests > 1 && undo !== null;
+    const { prefix, user, namespace, deletion } = choice.filter;
+    const isNarrowed = (prefix ?? user ?? namespace ?? deletion) !== undefined;
+    const mayRevertOtherClients = !isNarrowed && requests > 1 && undo !== null;
 
     this.#replaceContent(
       this.#header(`Undo ${rangeText(undo?.points ?? { unit, from, to })}`, choice.range),
-      factsParagraph(view, unit, filterButton),
-      mayRevertOtherClients ? otherClientsWarning(total) : undefined,
+      factsParagraph(view, unit, this.#filterButton(choice)),
+      mayRevertOtherClients ? otherClientsWarning(users.length > 0) : undefined,
       scope === "" ? undefined : element("p", { class: "tl-notes tl-scope" }, scope),
       next === null ? undefined : this.#nextPartOffer(choice, next),
       ...this.#undoCommands(undo),
@@ -136,7 +144,7 @@ export class RangePanel {
     );
   }
 
-  /** If the choice has a filter, returns a button that names the filter and removes it. */
+  /** For a mass deletion, returns a button that names its filter and removes it. */
   #filterButton({ range, filter: { namespace, deletion } }: Choice): MaybeElement {
     if (namespace === undefined && deletion === undefined) return undefined;
     const filterButton = element(
@@ -147,13 +155,13 @@ export class RangePanel {
     return on(filterButton, "click", () => this.#actions.choose({ range, filter: {} }));
   }
 
-  /** For a mass deletion that needs several commands, offers the part that begins at `nextIndex`. */
+  /** For a choice that needs several commands, offers the part that begins at `nextIndex`. */
   #nextPartOffer({ range, filter }: Choice, nextIndex: number): HTMLElement {
     const nextPart = { range: { from: nextIndex, to: range.to }, filter };
     return element(
       "p",
       { class: "tl-warning" },
-      "This is a part of the deletion. Other clients wrote too often between its requests for one command. ",
+      "This is a part of your choice. Other clients wrote too often between its requests for one command. ",
       button("Show the next part", () => this.#actions.choose(nextPart)),
     );
   }
@@ -188,8 +196,8 @@ export class RangePanel {
     this.#writingCommandBox.replaceChildren(singleCommandSection(WRITING_TITLE, command));
   }
 
-  #showWithoutRange(message: HTMLElement): void {
-    this.#replaceContent(element("h2", {}, "Undo a range"), message);
+  #showWithoutRange(...content: readonly HTMLElement[]): void {
+    this.#replaceContent(element("h2", {}, "Undo a range"), ...content);
   }
 
   #replaceContent(...children: readonly Child[]): void {
@@ -200,29 +208,29 @@ export class RangePanel {
 
 /** Says how many keys the range has changed, in how many requests, and when. */
 function factsParagraph(
-  { requests, total, isEstimate, when }: RangeView,
+  { requests, total, when }: RangeView,
   unit: ActivityView["unit"],
   filterButton: MaybeElement,
 ): HTMLElement {
-  const changesText = isEstimate ? `Estimated: ${countsText(total)}` : countsText(total);
-  const requestsText = countText(requests, unit === "entry" ? "request" : "revision");
+  const requestsText = countText(requests, nounOf(unit));
   return element(
     "p",
     { class: "tl-facts", role: "status" },
-    element("strong", {}, changesText),
+    element("strong", {}, countsText(total)),
     when === "" ? ` in ${requestsText}` : ` in ${requestsText}, ${when}`,
     " ",
     filterButton,
   );
 }
 
+function nounOf(unit: ActivityView["unit"]): string {
+  return unit === "entry" ? "request" : "revision";
+}
+
 /** Warns that a range without a filter also contains the writes of uninvolved clients. */
-function otherClientsWarning({ updates, deletes }: RangeView["total"]): HTMLElement {
-  let text =
-    "This range covers all keys, so its command also reverts what other clients changed in it.";
-  if (updates > 0 && deletes > 0) {
-    text += ` Besides the deletions, it has ${countText(updates, "update")}.`;
-  }
+function otherClientsWarning(hasUsers: boolean): HTMLElement {
+  const fields = hasUsers ? "a prefix or a user" : "a prefix";
+  const text = `The list has the requests of all clients, and the command undoes them all. To narrow both, choose ${fields} above the list.`;
   return element("p", { class: "tl-warning" }, text);
 }
 

@@ -4,34 +4,41 @@
  * once.
  */
 import type { ActivityView, CountsView, DeletionView } from "../../timeline/views.ts";
-import { element, on } from "../dom.ts";
+import { button, element, on } from "../dom.ts";
 import { countText, numberText } from "../format.ts";
 import type { Choice } from "./choice.ts";
 
-/** The three kinds of changes. Each word also names the CSS class with that kind's colour. */
+/**
+ * The kinds of changes. Each word also names the CSS class with that kind's colour. A key counts as
+ * written if the source does not show whether it was created or updated.
+ */
 export const CHANGE_KINDS = [
   { field: "creates", word: "created" },
   { field: "updates", word: "updated" },
+  { field: "puts", word: "written" },
   { field: "deletes", word: "deleted" },
 ] as const;
 
-/** Returns a text such as `3 created, 120 deleted`. */
+/** Returns a text such as `3 created, 120 deleted`. If that may not be all, it says so. */
 export function countsText(counts: CountsView): string {
+  const isOpen = counts.openRequests > 0;
   const kinds = CHANGE_KINDS.filter(({ field }) => counts[field] > 0);
-  if (kinds.length === 0) return "no change";
-  return kinds.map(({ field, word }) => `${numberText(counts[field])} ${word}`).join(", ");
+  if (kinds.length === 0) return isOpen ? "effect not known" : "no change";
+  const text = kinds.map(({ field, word }) => `${numberText(counts[field])} ${word}`).join(", ");
+  return isOpen ? `at least ${text}` : text;
 }
 
 /** Lists the total of each kind of change in its colour, which is also the legend of the chart. */
 export function totalsLegend(total: CountsView): HTMLElement {
-  const items = CHANGE_KINDS.map(({ field, word }) => {
+  const kinds = CHANGE_KINDS.filter(({ field }) => field !== "puts" || total.puts > 0);
+  const items = kinds.map(({ field, word }) => {
     const count = element("strong", {}, numberText(total[field]));
     return element("li", { class: `tl-${word}` }, count, " ", element("span", {}, word));
   });
   return element("ul", { class: "tl-totals" }, ...items);
 }
 
-/** Returns a text such as `at least 120 keys deleted`. */
+/** Returns a text such as `about 120 keys deleted`. */
 export function deletionTitle(deletion: DeletionView): string {
   const event = deletion.isLeaseEnd ? "lost their lease" : "deleted";
   return `${deletedKeysText(deletion)} ${event}`;
@@ -39,25 +46,29 @@ export function deletionTitle(deletion: DeletionView): string {
 
 /**
  * Lists the mass deletions, each as a button that chooses it. A sentence above the list says how
- * many deleted keys they leave out, so that nobody takes the list for complete.
+ * many deleted keys they leave out, and leads to the list that has deletions of any size.
  */
 export function deletionList(
   { deletions, total }: ActivityView,
   choose: (choice: Choice) => void,
+  listAllDeletions: () => void,
 ): HTMLElement[] {
-  if (deletions.length === 0) return [];
-
-  const commandsHint = deletions.length > 1 ? ", each with its own command" : "";
-  const sentence = `${countText(deletions.length, "mass deletion")}${commandsHint}.`;
-  const introduction = element("p", { class: "tl-listed" }, sentence);
+  const introduction = element("p", { class: "tl-listed" });
+  if (deletions.length > 0) {
+    const commandsHint = deletions.length > 1 ? ", each with its own command" : "";
+    introduction.append(`${countText(deletions.length, "mass deletion")}${commandsHint}. `);
+  }
 
   const listedKeys = deletions.reduce((count, { keys }) => count + keys, 0);
   const unlistedKeys = total.deletes - listedKeys;
   if (unlistedKeys > 0) {
-    introduction.append(
-      ` Not in this list: ${countText(unlistedKeys, "other deleted key")}. Drag across the chart to choose all changes of a period.`,
-    );
+    const sentence =
+      deletions.length > 0
+        ? `Not in this list: ${countText(unlistedKeys, "other deleted key")}. `
+        : `${countText(unlistedKeys, "deleted key")}, but no mass deletion. `;
+    introduction.append(sentence, button("List all deletions", listAllDeletions));
   }
+  if (deletions.length === 0) return unlistedKeys > 0 ? [introduction] : [];
 
   const items = deletions.map((deletion) => deletionItem(deletion, choose));
   const list = element("ul", { class: "tl-deletions", "aria-label": "Mass deletions" }, ...items);
@@ -66,7 +77,7 @@ export function deletionList(
 
 function deletionItem(deletion: DeletionView, choose: (choice: Choice) => void): HTMLElement {
   const { what, user, when } = deletion;
-  const button = element(
+  const chooseButton = element(
     "button",
     { type: "button" },
     element("strong", {}, deletionTitle(deletion)),
@@ -74,8 +85,8 @@ function deletionItem(deletion: DeletionView, choose: (choice: Choice) => void):
     user === "" ? undefined : element("span", { class: "tl-by" }, `by ${user}`),
     element("span", { class: "tl-when" }, when),
   );
-  on(button, "click", () => choose(deletion));
-  return element("li", {}, button);
+  on(chooseButton, "click", () => choose(deletion));
+  return element("li", {}, chooseButton);
 }
 
 function deletedKeysText({ keys, accuracy }: DeletionView): string {

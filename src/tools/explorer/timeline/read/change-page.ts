@@ -7,13 +7,10 @@
  *
  * 1. `NUMBERS_PER_ROW` doubles for each row;
  * 2. `WORDS_PER_ROW` 32-bit integers for each row;
- * 3. the texts of the rows, which are keys and user names. This area grows.
- *
- * A row refers to a text by a word that has the text's offset in the third area in its upper 22
- * bits, and the text's length in its lower 10 bits.
+ * 3. the keys of the rows. This area grows.
  */
-import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
-import { Change, CHANGE_KINDS, type Counts, EFFECTS, TEXT_BYTES_MAX } from "./change.ts";
+import type { OutcomeView } from "../../views.ts";
+import { Change, CHANGE_KINDS, type Counts, KEY_BYTES_MAX } from "./change.ts";
 
 /**
  * The fields of a `Change` that never decrease from one row to the next, so that a binary search
@@ -21,45 +18,68 @@ import { Change, CHANGE_KINDS, type Counts, EFFECTS, TEXT_BYTES_MAX } from "./ch
  */
 export type SortedColumn = "index" | "revision" | "axisTime";
 
-/** The most rows that a page may have. Even with the longest texts, offsets then fit into 22 bits. */
-export const PAGE_ROWS_MAX = 1024;
-
 // The doubles of a row.
 const SORTED_COLUMNS = { index: 0, revision: 1, axisTime: 2 } as const;
 const AFTER = 3;
 const BEFORE = 4;
 const NUMBERS_PER_ROW = 5;
 
-// The words of a row. `LOW`, `HIGH`, `KEY` and `USER` refer to texts.
+// The words of a row. `OUTCOME`, `MEMBER` and `USER` are numbers in `SharedValues`.
 const CREATES = 0;
 const UPDATES = 1;
-const DELETES = 2;
-const FLAGS = 3;
-const MEMBER = 4;
-const LOW = 5;
-const HIGH = 6;
-const KEY = 7;
-const USER = 8;
-const VALUE_HASH = 9;
-const WORDS_PER_ROW = 10;
+const PUTS = 2;
+const DELETES = 3;
+const PRESUMED_CREATES = 4;
+const PRESUMED_DELETES = 5;
+const FLAGS = 6;
+const KEY_START = 7;
+const KEY_END = 8;
+const OUTCOME = 9;
+const MEMBER = 10;
+const USER = 11;
+const WORDS_PER_ROW = 12;
 
 const ROW_BYTES = NUMBERS_PER_ROW * 8 + WORDS_PER_ROW * 4;
-/** A new page has space for this many bytes of text for each row. */
-const INITIAL_TEXT_BYTES_PER_ROW = 64;
+/** A new page has space for this many bytes of each row's key. */
+const INITIAL_KEY_BYTES = 64;
 
-// The bits of the word `FLAGS`. The kind and the effect are positions in their lists.
+// The bits of the word `FLAGS`. The kind is a position in its list.
 const KIND_MASK = 0b111;
-const FOUND_NO_KEY_FLAG = 1 << 3;
-const LOWER_BOUND_FLAG = 1 << 4;
-const EFFECT_SHIFT = 5;
+const IS_OPEN = 1 << 3;
+const MAY_DELETE_MORE = 1 << 4;
+const IS_UNBOUNDED = 1 << 5;
+const HAS_CHANGES = 1 << 6;
+const IS_PREFIX = 1 << 7;
 
-// The bits of a reference to a text.
-const LENGTH_BITS = 10;
-const LENGTH_MASK = (1 << LENGTH_BITS) - 1;
-const EMPTY_TEXT = 0;
+/** Numbers the few values that many rows share. */
+class Numbering<Value> {
+  readonly #values: Value[] = [];
+  readonly #numbers = new Map<Value, number>();
+
+  numberOf(value: Value): number {
+    return this.#numbers.get(value) ?? this.#add(value);
+  }
+
+  at(number: number): Value {
+    return this.#values[number]!;
+  }
+
+  #add(value: Value): number {
+    const number = this.#values.length;
+    this.#values.push(value);
+    this.#numbers.set(value, number);
+    return number;
+  }
+}
+
+/** What all pages of a table refer to by number. */
+export class SharedValues {
+  readonly names = new Numbering<string>();
+  readonly outcomes = new Numbering<OutcomeView>();
+}
 
 export class ChangePage {
-  /** The buffer. It is replaced when the texts outgrow it. */
+  /** The buffer. It is replaced when the keys outgrow it. */
   bytes: Uint8Array;
   /** The length of the part of `bytes` that is in use. */
   usedBytes: number;
@@ -67,21 +87,23 @@ export class ChangePage {
   isDirty = false;
 
   readonly #rowCount: number;
+  readonly #shared: SharedValues;
   /** Views of the first and the second area of `bytes`. */
   #numbers: Float64Array;
   #words: Int32Array;
 
   /** @param usedBytes the size of a saved page, which the caller then reads into `bytes` */
-  constructor(rowCount: number, usedBytes = rowCount * ROW_BYTES) {
-    const initialBytes = rowCount * (ROW_BYTES + INITIAL_TEXT_BYTES_PER_ROW);
+  constructor(rowCount: number, shared: SharedValues, usedBytes = rowCount * ROW_BYTES) {
+    const initialBytes = rowCount * (ROW_BYTES + INITIAL_KEY_BYTES);
     this.#rowCount = rowCount;
+    this.#shared = shared;
     this.usedBytes = usedBytes;
     this.bytes = new Uint8Array(Math.max(usedBytes, initialBytes));
     this.#numbers = numbersOf(this.bytes, rowCount);
     this.#words = wordsOf(this.bytes, rowCount);
   }
 
-  /** Returns the change in a row. Its texts are views of the buffer, and are never overwritten. */
+  /** Returns the change in a row. Its key is a view of the buffer, and is never overwritten. */
   read(row: number): Change {
     const numbers = this.#numbers;
     const words = this.#words;
@@ -94,25 +116,20 @@ export class ChangePage {
     change.before = numbers[firstNumber + BEFORE]!;
     change.axisTime = numbers[firstNumber + SORTED_COLUMNS.axisTime]!;
 
-    change.creates = words[firstWord + CREATES]!;
-    change.updates = words[firstWord + UPDATES]!;
-    change.deletes = words[firstWord + DELETES]!;
-    change.valueHash = words[firstWord + VALUE_HASH]!;
-    change.member = words[firstWord + MEMBER]!;
+    this.addCountsTo(change, row, row + 1);
+    change.presumedCreates = words[firstWord + PRESUMED_CREATES]!;
+    change.presumedDeletes = words[firstWord + PRESUMED_DELETES]!;
+    change.key = this.bytes.subarray(words[firstWord + KEY_START], words[firstWord + KEY_END]);
+    change.outcome = this.#shared.outcomes.at(words[firstWord + OUTCOME]!);
+    change.member = this.#shared.names.at(words[firstWord + MEMBER]!);
+    change.user = this.#shared.names.at(words[firstWord + USER]!);
 
     const flags = words[firstWord + FLAGS]!;
     change.kind = CHANGE_KINDS[flags & KIND_MASK]!;
-    change.effect = EFFECTS[flags >> EFFECT_SHIFT]!;
-    change.foundNoKey = (flags & FOUND_NO_KEY_FLAG) !== 0;
-    change.isLowerBound = (flags & LOWER_BOUND_FLAG) !== 0;
-
-    // For a request that names one key, `key` equals `low`. Sharing the view saves an allocation.
-    const lowReference = words[firstWord + LOW]!;
-    const keyReference = words[firstWord + KEY]!;
-    change.low = this.#text(lowReference);
-    change.key = keyReference === lowReference ? change.low : this.#text(keyReference);
-    change.high = this.#text(words[firstWord + HIGH]!);
-    change.user = this.#text(words[firstWord + USER]!);
+    change.mayDeleteMore = (flags & MAY_DELETE_MORE) !== 0;
+    change.isUnbounded = (flags & IS_UNBOUNDED) !== 0;
+    change.hasChanges = (flags & HAS_CHANGES) !== 0;
+    change.isPrefix = (flags & IS_PREFIX) !== 0;
     return change;
   }
 
@@ -127,105 +144,58 @@ export class ChangePage {
     for (let word = start * WORDS_PER_ROW; word < end * WORDS_PER_ROW; word += WORDS_PER_ROW) {
       totals.creates += words[word + CREATES]!;
       totals.updates += words[word + UPDATES]!;
+      totals.puts += words[word + PUTS]!;
       totals.deletes += words[word + DELETES]!;
+      if ((words[word + FLAGS]! & IS_OPEN) !== 0) totals.openRequests++;
     }
   }
 
-  /** Stores the fields of a change that come from its log entry. `writeResult` must follow. */
-  writeRequest(row: number, change: Change): void {
-    const firstNumber = row * NUMBERS_PER_ROW;
-    const firstWord = row * WORDS_PER_ROW;
-
-    // Add the texts first, because that can replace `#numbers` and `#words`. Consecutive requests
-    // often have the same user, and then share the text.
-    const previousUser = row === 0 ? EMPTY_TEXT : this.#words[firstWord - WORDS_PER_ROW + USER]!;
-    const low = this.#addText(change.low, EMPTY_TEXT);
-    const high = this.#addText(change.high, EMPTY_TEXT);
-    const user = this.#addText(change.user, previousUser);
+  /** Stores a change, with up to `KEY_BYTES_MAX` bytes of its key. */
+  write(row: number, change: Change): void {
+    // Add the key first, because that can replace `#numbers` and `#words`.
+    const keyStart = this.usedBytes;
+    this.#appendKey(change.key);
 
     const numbers = this.#numbers;
+    const firstNumber = row * NUMBERS_PER_ROW;
     numbers[firstNumber + SORTED_COLUMNS.index] = change.index;
+    numbers[firstNumber + SORTED_COLUMNS.revision] = change.revision;
     numbers[firstNumber + SORTED_COLUMNS.axisTime] = change.axisTime;
     numbers[firstNumber + AFTER] = change.after;
     numbers[firstNumber + BEFORE] = change.before;
 
     const words = this.#words;
-    words[firstWord + MEMBER] = change.member;
-    words[firstWord + VALUE_HASH] = change.valueHash;
-    words[firstWord + LOW] = low;
-    words[firstWord + HIGH] = high;
-    words[firstWord + USER] = user;
-    // `writeResult` keeps this reference if the change's `key` equals `low`.
-    words[firstWord + KEY] = low;
-  }
-
-  /**
-   * Stores the revision, the counts, the key and the flags of a change.
-   *
-   * @param pageTotals the sums of all rows of this page, which this method keeps current
-   */
-  writeResult(row: number, change: Change, pageTotals: Counts): void {
     const firstWord = row * WORDS_PER_ROW;
-    // Add the text first, because that can replace `#numbers` and `#words`.
-    const key = this.#addText(change.key, this.#words[firstWord + KEY]!);
-    const words = this.#words;
-
-    pageTotals.creates += change.creates - words[firstWord + CREATES]!;
-    pageTotals.updates += change.updates - words[firstWord + UPDATES]!;
-    pageTotals.deletes += change.deletes - words[firstWord + DELETES]!;
-
     words[firstWord + CREATES] = change.creates;
     words[firstWord + UPDATES] = change.updates;
+    words[firstWord + PUTS] = change.puts;
     words[firstWord + DELETES] = change.deletes;
-    words[firstWord + KEY] = key;
+    words[firstWord + PRESUMED_CREATES] = change.presumedCreates;
+    words[firstWord + PRESUMED_DELETES] = change.presumedDeletes;
+    words[firstWord + KEY_START] = keyStart;
+    words[firstWord + KEY_END] = this.usedBytes;
+    words[firstWord + OUTCOME] = this.#shared.outcomes.numberOf(change.outcome);
+    words[firstWord + MEMBER] = this.#shared.names.numberOf(change.member);
+    words[firstWord + USER] = this.#shared.names.numberOf(change.user);
     words[firstWord + FLAGS] =
       CHANGE_KINDS.indexOf(change.kind) |
-      (change.foundNoKey ? FOUND_NO_KEY_FLAG : 0) |
-      (change.isLowerBound ? LOWER_BOUND_FLAG : 0) |
-      (EFFECTS.indexOf(change.effect) << EFFECT_SHIFT);
-    this.#numbers[row * NUMBERS_PER_ROW + SORTED_COLUMNS.revision] = change.revision;
+      (change.openRequests > 0 ? IS_OPEN : 0) |
+      (change.mayDeleteMore ? MAY_DELETE_MORE : 0) |
+      (change.isUnbounded ? IS_UNBOUNDED : 0) |
+      (change.hasChanges ? HAS_CHANGES : 0) |
+      (change.isPrefix ? IS_PREFIX : 0);
     this.isDirty = true;
   }
 
-  #text(reference: number): Uint8Array {
-    if (reference === EMPTY_TEXT) return EMPTY_BYTES;
-    const start = this.#textStart(reference);
-    return this.bytes.subarray(start, start + (reference & LENGTH_MASK));
-  }
-
-  #textStart(reference: number): number {
-    return this.#rowCount * ROW_BYTES + (reference >>> LENGTH_BITS);
-  }
-
-  /**
-   * Appends up to `TEXT_BYTES_MAX` bytes of a text, and returns the reference to them.
-   *
-   * @param candidate an existing reference, which is returned instead if it has the same bytes
-   */
-  #addText(text: Uint8Array, candidate: number): number {
-    const length = Math.min(text.length, TEXT_BYTES_MAX);
-    if (length === 0) return EMPTY_TEXT;
-    if (this.#refersTo(candidate, text, length)) return candidate;
-
-    if (this.usedBytes + length > this.bytes.length) this.#grow();
-    const offset = this.usedBytes - this.#rowCount * ROW_BYTES;
-    this.bytes.set(length === text.length ? text : text.subarray(0, length), this.usedBytes);
-    this.usedBytes += length;
-    return (offset << LENGTH_BITS) | length;
-  }
-
-  /** Returns whether a reference stands for the first `length` bytes of `text`. */
-  #refersTo(reference: number, text: Uint8Array, length: number): boolean {
-    if ((reference & LENGTH_MASK) !== length) return false;
-    const start = this.#textStart(reference);
-    for (let i = length - 1; i >= 0; i--) {
-      if (this.bytes[start + i] !== text[i]) return false;
-    }
-    return true;
+  #appendKey(key: Uint8Array): void {
+    const storedKey = key.length > KEY_BYTES_MAX ? key.subarray(0, KEY_BYTES_MAX) : key;
+    if (this.usedBytes + storedKey.length > this.bytes.length) this.#grow();
+    this.bytes.set(storedKey, this.usedBytes);
+    this.usedBytes += storedKey.length;
   }
 
   #grow(): void {
-    const bytes = new Uint8Array(2 * this.bytes.length + TEXT_BYTES_MAX);
+    const bytes = new Uint8Array(2 * this.bytes.length + KEY_BYTES_MAX);
     bytes.set(this.bytes);
     this.bytes = bytes;
     this.#numbers = numbersOf(bytes, this.#rowCount);

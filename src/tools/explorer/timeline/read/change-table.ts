@@ -12,9 +12,10 @@ import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { invariant } from "../../../../base/errors.ts";
-import { ChangePage, PAGE_ROWS_MAX, type SortedColumn } from "./change-page.ts";
-import { Change, type Counts } from "./change.ts";
+import { ChangePage, SharedValues, type SortedColumn } from "./change-page.ts";
+import { addCounts, type Change, type Counts, noCounts } from "./change.ts";
 
+const PAGE_ROWS = 1024;
 const CACHED_PAGES_MAX = 32;
 
 /** What always stays in memory of a page. The counts are the sums of its rows. */
@@ -32,6 +33,7 @@ interface PageSummary extends Counts {
 export class ChangeTable {
   readonly #directory: string;
   readonly #pageRows: number;
+  readonly #shared = new SharedValues();
 
   #length = 0;
   readonly #summaries: PageSummary[] = [];
@@ -46,7 +48,7 @@ export class ChangeTable {
   #fileBytes = 0;
 
   /** @param directory where the temporary file is created. The file has no name there. */
-  constructor(directory: string, pageRows: number = PAGE_ROWS_MAX) {
+  constructor(directory: string, pageRows: number = PAGE_ROWS) {
     this.#directory = directory;
     this.#pageRows = pageRows;
   }
@@ -56,51 +58,39 @@ export class ChangeTable {
   }
 
   /**
-   * Returns a copy of the change at a position. Its texts are views of the page. They stay valid,
-   * but keep the whole page in memory.
+   * Returns a copy of the change at a position. Its key is a view of the page. It stays valid, but
+   * keeps the whole page in memory.
    */
   get(position: number): Change {
     return this.#pageAt(position).read(position % this.#pageRows);
   }
 
-  /** Returns the changes at the positions `[start, end)`. */
-  slice(start: number, end: number): Change[] {
-    return Array.from({ length: end - start }, (_, i) => this.get(start + i));
-  }
-
-  /** Appends a change. It copies the texts, so they may be views of a buffer that is reused. */
+  /** Appends a change. It copies the key, so that may be a view of a buffer that is reused. */
   push(change: Change): void {
     const position = this.#length;
+    const row = position % this.#pageRows;
     this.#length++;
-    const needsNewPage = position === this.#summaries.length * this.#pageRows;
-    if (needsNewPage) this.#summaries.push(emptySummary());
+    if (row === 0) this.#summaries.push(newSummary(change));
 
-    const row = position % this.#pageRows;
-    this.#pageAt(position).writeRequest(row, change);
-    if (row === 0) {
-      const { firstRow } = this.#summaryAt(position);
-      firstRow.index = change.index;
-      firstRow.axisTime = change.axisTime;
-    }
-    this.setResult(position, change);
-  }
-
-  /** Overwrites the revision, the counts, the key and the flags of the change at a position. */
-  setResult(position: number, change: Change): void {
-    const page = this.#pageAt(position);
-    const summary = this.#summaryAt(position);
-    const row = position % this.#pageRows;
-    page.writeResult(row, change, summary);
-    if (row === 0) summary.firstRow.revision = change.revision;
+    this.#pageAt(position).write(row, change);
+    addCounts(this.#summaryAt(position), change);
   }
 
   /** Removes the changes from the position `length` on. */
   truncate(length: number): void {
-    while (this.#length > length) {
-      // An empty result takes the row's counts out of the summary of its page.
-      this.setResult(this.#length - 1, new Change(0));
-      this.#length--;
+    if (length >= this.#length) return;
+    const fullPages = Math.floor(length / this.#pageRows);
+    const pageStart = fullPages * this.#pageRows;
+    const keptRows = Array.from({ length: length - pageStart }, (_, i) => this.get(pageStart + i));
+
+    // Drop whole pages, and write the rest of the first of them again.
+    for (const number of this.#cachedPages.keys()) {
+      if (number >= fullPages) this.#cachedPages.delete(number);
     }
+    this.#currentPage = undefined;
+    this.#summaries.length = fullPages;
+    this.#length = pageStart;
+    for (const change of keptRows) this.push(change);
   }
 
   /**
@@ -109,9 +99,8 @@ export class ChangeTable {
    */
   countBelow(column: SortedColumn, value: number): number {
     // 1. Find the last page that begins below the value. The summaries are enough for that.
-    const pageCount = Math.ceil(this.#length / this.#pageRows);
     const pagesBelow = countLeading(
-      pageCount,
+      this.#summaries.length,
       (pageNumber) => this.#summaries[pageNumber]!.firstRow[column] < value,
     );
     if (pagesBelow === 0) return 0;
@@ -128,16 +117,13 @@ export class ChangeTable {
    * is not loaded, because its summary has its sums.
    */
   sum(start: number, end: number): Counts {
-    const totals = { creates: 0, updates: 0, deletes: 0 };
+    const totals = noCounts();
     let position = start;
     while (position < end) {
       const row = position % this.#pageRows;
       const rowCount = Math.min(this.#pageRows - row, end - position);
       if (rowCount === this.#pageRows) {
-        const summary = this.#summaryAt(position);
-        totals.creates += summary.creates;
-        totals.updates += summary.updates;
-        totals.deletes += summary.deletes;
+        addCounts(totals, this.#summaryAt(position));
       } else {
         this.#pageAt(position).addCountsTo(totals, row, row + rowCount);
       }
@@ -179,9 +165,9 @@ export class ChangeTable {
 
   /** Reads a page from the file, or creates it if it has never been saved. */
   #load({ fileOffset, savedBytes, reservedBytes }: PageSummary): ChangePage {
-    if (reservedBytes === 0) return new ChangePage(this.#pageRows);
+    if (reservedBytes === 0) return new ChangePage(this.#pageRows, this.#shared);
 
-    const page = new ChangePage(this.#pageRows, savedBytes);
+    const page = new ChangePage(this.#pageRows, this.#shared, savedBytes);
     const bytesRead = readSync(this.#file!, page.bytes, 0, savedBytes, fileOffset);
     invariant(bytesRead === savedBytes, "the temporary file has its pages");
     return page;
@@ -206,12 +192,10 @@ export class ChangeTable {
   }
 }
 
-function emptySummary(): PageSummary {
+function newSummary({ index, revision, axisTime }: Change): PageSummary {
   return {
-    firstRow: { index: 0, revision: 0, axisTime: 0 },
-    creates: 0,
-    updates: 0,
-    deletes: 0,
+    ...noCounts(),
+    firstRow: { index, revision, axisTime },
     fileOffset: 0,
     savedBytes: 0,
     reservedBytes: 0,

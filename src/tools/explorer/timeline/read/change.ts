@@ -2,23 +2,32 @@
  * The Timeline of `walnut open` shows what changed when (`../timeline.ts`). A change is one of its
  * rows: a request in the log, and what it did to the keys. If the Timeline is read from a database
  * alone, each revision is a change.
+ *
+ * A change is the sum of its parts. A part is what the request did to one key, or to a range whose
+ * keys are not known one by one. It has the same type as a change, but only its counts and its key
+ * are set.
  */
-import { EMPTY_BYTES, equalBytes } from "../../../../base/binary/bytes.ts";
-import { intervalOfPrefix } from "../../../../base/key-ranges.ts";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.ts";
 import { SLASH } from "../../name.ts";
+import type { OutcomeView } from "../../views.ts";
+import { APPLIED } from "./outcome-views.ts";
 
-/** `ChangeTable` truncates longer keys and user names, so that a change has a bounded size. */
-export const TEXT_BYTES_MAX = 512;
+/** `ChangeTable` truncates longer keys, so that a change has a bounded size. */
+export const KEY_BYTES_MAX = 512;
 
-/** The numbers of keys that were created, updated and deleted. */
+/** What is certain about some requests. No count includes a guess. */
 export interface Counts {
   creates: number;
   updates: number;
+  /** The keys that were put, if it is not known whether they were created or updated. */
+  puts: number;
   deletes: number;
+  /** The number of requests that may have changed more keys than are counted. */
+  openRequests: number;
 }
 
 /**
- * What a request can write. A transaction with a single write has the kind of that write.
+ * What a request has written. A transaction with a single write has the kind of that write.
  *
  * - `put` and `delete` name one key.
  * - `range` deletes a range of keys.
@@ -26,21 +35,7 @@ export interface Counts {
  * - `mixed` is a transaction with several writes, or a revision whose request is not known.
  */
 export const CHANGE_KINDS = ["put", "delete", "range", "revoke", "mixed"] as const;
-type ChangeKind = (typeof CHANGE_KINDS)[number];
-
-/**
- * Whether a request changed keys, as far as the log alone proves it:
- *
- * - `unknown`: it may or may not have changed keys.
- * - `none`: it changed nothing.
- * - `some`: it changed at least one key, and so made a revision.
- * - `if found`: it is a deletion that was applied, but it is not known whether its keys existed.
- */
-export const EFFECTS = ["unknown", "none", "some", "if found"] as const;
-export type Effect = (typeof EFFECTS)[number];
-
-/** The `valueHash` of a change that may match any value. `hashOf` never returns it. */
-export const ANY_VALUE = 0;
+export type ChangeKind = (typeof CHANGE_KINDS)[number];
 
 /**
  * A new change has counts of 0, and no key, time or sender.
@@ -48,18 +43,28 @@ export const ANY_VALUE = 0;
  * This is a class because V8 creates millions of instances twice as fast as equal object literals.
  */
 export class Change implements Counts {
-  /** The counts are exact if `revision` is known. Otherwise they are estimated from the log. */
   creates = 0;
   updates = 0;
+  puts = 0;
   deletes = 0;
+  openRequests = 0;
+  /** Whether it may have deleted more keys than are counted. */
+  mayDeleteMore = false;
+  /** Whether those further keys are in a range, so that there may be any number of them. */
+  isUnbounded = false;
+  /**
+   * The keys that it has only presumably created and deleted. They serve to find mass deletions,
+   * whose sizes are then marked as uncertain.
+   */
+  presumedCreates = 0;
+  presumedDeletes = 0;
 
   /** The index of the log entry. Without a log, it is the revision. */
   index: number;
-  /**
-   * The revision of the database after the request, or 0 if that is not known. A request that
-   * changed nothing has the revision of the last request before it that did.
-   */
+  /** The revision of the database after the request, or 0 if that is not known. */
   revision = 0;
+  /** Whether the request is known to have changed keys, and so to have made that revision. */
+  hasChanges = false;
 
   /**
    * The request was made between these times, in milliseconds since 1970. They are equal for an
@@ -74,43 +79,59 @@ export class Change implements Counts {
   axisTime = NaN;
 
   kind: ChangeKind = "mixed";
-  effect: Effect = "unknown";
-  /**
-   * The hash of the value, for a `put` whose effect is unknown. If several clients tried to update
-   * one key, it shows whose value is in the database.
-   */
-  valueHash = ANY_VALUE;
-
-  /**
-   * The request can write only keys in `[low, high)`. For a `put` or a `delete`, `low` is the key
-   * and `high` is empty. For the other kinds, an empty `high` means that the range has no end.
-   */
-  low = EMPTY_BYTES;
-  high = EMPTY_BYTES;
-  /** The key that was changed, or the common prefix of several keys (see `isKeyPrefix`). */
+  /** The key that was changed, or a prefix of all keys that were. */
   key = EMPTY_BYTES;
+  isPrefix = false;
 
-  /**
-   * Whether the request deletes, but found none of the keys that the log has written. It may still
-   * have deleted keys that are older than the log.
-   */
-  foundNoKey = false;
-  /** Whether the request may have deleted more keys than the estimate says. */
-  isLowerBound = false;
-
-  /** 16 bits of the ID of the member that received the request, or -1 if that is not known. */
-  member = -1;
-  /** The name of the user in the log entry, in UTF-8. */
-  user = EMPTY_BYTES;
+  outcome: OutcomeView = APPLIED;
+  /** The names of the member that received the request, and of its user; empty if not known. */
+  member = "";
+  user = "";
 
   constructor(index: number) {
     this.index = index;
   }
 }
 
-/** Returns the number of keys that were changed in any way. */
-export function totalOf({ creates, updates, deletes }: Counts): number {
-  return creates + updates + deletes;
+export function noCounts(): Counts {
+  return { creates: 0, updates: 0, puts: 0, deletes: 0, openRequests: 0 };
+}
+
+export function addCounts(total: Counts, counts: Counts): void {
+  total.creates += counts.creates;
+  total.updates += counts.updates;
+  total.puts += counts.puts;
+  total.deletes += counts.deletes;
+  total.openRequests += counts.openRequests;
+}
+
+/** Returns the number of keys that are known to have been changed in any way. */
+export function totalOf({ creates, updates, puts, deletes }: Counts): number {
+  return creates + updates + puts + deletes;
+}
+
+export function mayHaveChangedKeys(counts: Counts): boolean {
+  return totalOf(counts) > 0 || counts.openRequests > 0;
+}
+
+/** Returns the revision of the database before a request, or 0 if that is not known. */
+export function revisionBefore(change: Change): number {
+  if (change.hasChanges) return Math.max(0, change.revision - 1);
+  return mayHaveChangedKeys(change) ? 0 : change.revision;
+}
+
+/** Adds a part to a change. The first part gives the change its key, and later ones shorten it. */
+export function addPart(change: Change, part: Change): void {
+  const isFirst = !mayHaveChangedKeys(change);
+  change.key = isFirst ? part.key : trimToLastSlash(commonPrefix(change.key, part.key));
+  change.isPrefix = part.isPrefix || !isFirst;
+
+  addCounts(change, part);
+  change.openRequests = Math.min(1, change.openRequests);
+  change.mayDeleteMore ||= part.mayDeleteMore;
+  change.isUnbounded ||= part.isUnbounded;
+  change.presumedCreates += part.presumedCreates;
+  change.presumedDeletes += part.presumedDeletes;
 }
 
 /** Returns the bytes with which both keys begin, as a view of `a`. */
@@ -127,29 +148,5 @@ export function commonPrefix(a: Uint8Array, b: Uint8Array): Uint8Array {
  */
 export function trimToLastSlash(prefix: Uint8Array): Uint8Array {
   const slash = prefix.lastIndexOf(SLASH);
-  return slash <= 0 ? prefix : prefix.subarray(0, slash + 1);
-}
-
-/** Returns whether the `key` of a change is a prefix, and not a single key. */
-export function isKeyPrefix(change: Change): boolean {
-  const changedKeys = totalOf(change);
-  if (changedKeys > 1 || deletesPrefix(change)) return true;
-
-  const namesOneKey = change.kind === "put" || change.kind === "delete";
-  return changedKeys === 0 && !namesOneKey;
-}
-
-/**
- * Returns the value for the `key` of a change. The change's counts must be set already.
- *
- * @param changedPrefix the common prefix of all keys that it changed
- */
-export function shownKeyOf(change: Change, changedPrefix: Uint8Array): Uint8Array {
-  if (deletesPrefix(change)) return change.low;
-  return totalOf(change) > 1 ? trimToLastSlash(changedPrefix) : changedPrefix;
-}
-
-/** Returns whether the request deletes exactly the keys that begin with `low`. */
-function deletesPrefix({ kind, low, high }: Change): boolean {
-  return kind === "range" && equalBytes(intervalOfPrefix(low).high ?? EMPTY_BYTES, high);
+  return slash <= 0 || slash === prefix.length - 1 ? prefix : prefix.subarray(0, slash + 1);
 }

@@ -3,14 +3,12 @@
  * long, and the Timeline of `walnut open` shows these revisions in the meantime.
  */
 import { WatchCreateRequest } from "../../../../base/proto/generated/etcdserverpb/watch.ts";
-import type { Event } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import { mebibytes } from "../../../../base/units.ts";
 import type { Client } from "../../../../client/client.ts";
 import { pause } from "../../../../client/timers.ts";
 import { Watch } from "../../../../client/watches/watch.ts";
 import { countedStreams, TooManyChangesError } from "../../counted-streams.ts";
-import { commonPrefix, TEXT_BYTES_MAX } from "./change.ts";
-import type { RevisionCounts } from "./stored-revisions.ts";
+import type { KeyEvent } from "./stored-revisions.ts";
 
 /** A smaller database needs no preview, because it is copied soon enough. */
 const DATABASE_BYTES_MIN = mebibytes(16);
@@ -30,13 +28,13 @@ const FIRST_CHANGE_REVISION = 2;
 
 /** What one watch has received. */
 interface WatchResult {
-  readonly revisions: RevisionCounts[];
+  readonly events: KeyEvent[];
   receivedBytes: number;
 }
 
 /**
- * Returns the newest revisions that arrive within the limits of time and size, the oldest first.
- * Returns none if the database is small.
+ * Returns the events of the newest revisions that arrive within the limits of time and size, the
+ * oldest first. Returns none if the database is small.
  *
  * @throws RpcError
  */
@@ -44,7 +42,7 @@ export async function readNewestRevisions(
   client: Client,
   endpoint: string,
   timeoutMs = DEFAULT_TIMEOUT_MS,
-): Promise<RevisionCounts[]> {
+): Promise<KeyEvent[]> {
   const { dbSize, header } = await client.status(endpoint);
   if (dbSize < DATABASE_BYTES_MIN) return [];
   const last = header?.revision ?? 0;
@@ -61,11 +59,11 @@ export async function readNewestRevisions(
     // show how many revisions are affordable.
     const sample = await watchNewest(SAMPLE_REVISIONS);
     const affordableCount = Math.floor((SAMPLE_REVISIONS * PLANNED_BYTES) / sample.receivedBytes);
-    if (affordableCount <= SAMPLE_REVISIONS) return sample.revisions;
+    if (affordableCount <= SAMPLE_REVISIONS) return sample.events;
 
     // A watch that ends early lacks the newest revisions. The sample is then the better preview.
     const result = await watchNewest(Math.min(REVISIONS_MAX, affordableCount));
-    return hasReached(result, last) ? result.revisions : sample.revisions;
+    return hasReached(result, last) ? result.events : sample.events;
   } finally {
     // This cancels the timer, and closes the watches.
     deadline.abort();
@@ -82,7 +80,7 @@ async function watchRevisions(
   last: number,
   signal: AbortSignal,
 ): Promise<WatchResult> {
-  const result: WatchResult = { revisions: [], receivedBytes: 0 };
+  const result: WatchResult = { events: [], receivedBytes: 0 };
   if (first > last || signal.aborted) return result;
 
   const streams = countedStreams(client.watchStreams(), (bytes) => {
@@ -98,7 +96,9 @@ async function watchRevisions(
       if (compactRevision > 0) {
         return await watchRevisions(client, compactRevision + 1, last, signal);
       }
-      for (const event of events) countEvent(result.revisions, event);
+      for (const { kv } of events) {
+        if (kv !== undefined) result.events.push(kv);
+      }
       if (hasReached(result, last)) break;
     }
   } catch (error) {
@@ -108,28 +108,6 @@ async function watchRevisions(
   return result;
 }
 
-function hasReached({ revisions }: WatchResult, revision: number): boolean {
-  return (revisions.at(-1)?.revision ?? 0) >= revision;
-}
-
-/** Counts an event in the last of `revisions`, or in a new revision that it appends. */
-function countEvent(revisions: RevisionCounts[], { kv }: Event): void {
-  if (kv === undefined) return;
-  const key = Uint8Array.from(kv.key.subarray(0, TEXT_BYTES_MAX));
-
-  let counts = revisions.at(-1);
-  if (counts?.revision !== kv.modRevision) {
-    counts = { revision: kv.modRevision, changedPrefix: key, creates: 0, updates: 0, deletes: 0 };
-    revisions.push(counts);
-  }
-  counts.changedPrefix = commonPrefix(counts.changedPrefix, key);
-
-  // The key-value in the event of a deletion has version 0.
-  if (kv.version === 0) {
-    counts.deletes++;
-  } else if (kv.version === 1) {
-    counts.creates++;
-  } else {
-    counts.updates++;
-  }
+function hasReached({ events }: WatchResult, revision: number): boolean {
+  return (events.at(-1)?.modRevision ?? 0) >= revision;
 }

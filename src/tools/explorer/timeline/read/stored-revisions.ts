@@ -1,86 +1,71 @@
-/** Reads from a database what each revision did to the keys, for the Timeline of `walnut open`. */
-import { hashOf } from "../../../../base/collections/row-table.ts";
+/** Makes a change of each revision in a database, for the Timeline of `walnut open`. */
 import { decodeKeyValue } from "../../../../base/proto/fast/key-value.ts";
+import type { KeyValue } from "../../../../base/proto/generated/mvccpb/kv.ts";
 import type { DatabaseFile } from "../../../../readers/database/database-file.ts";
-import { type Change, commonPrefix, type Counts, shownKeyOf, TEXT_BYTES_MAX } from "./change.ts";
+import type { ChangeTables } from "./change-tables.ts";
+import { Change } from "./change.ts";
 
 /** The revision of a database in which no key has ever been written. */
-export const EMPTY_REVISION = 1;
+const EMPTY_REVISION = 1;
 
-/** What one revision did. Keys are truncated to `TEXT_BYTES_MAX`, like those in the table. */
-export interface RevisionCounts extends Counts {
-  readonly revision: number;
-  /** The common prefix of all keys that it changed. */
-  changedPrefix: Uint8Array;
-}
-
-/** A revision with the details by which `possible-steps.ts` recognises its request. */
-export interface StoredRevision extends RevisionCounts {
-  /** The first key that it changed. */
-  readonly firstKey: Uint8Array;
-  /** The hash of the value that it wrote to that key. */
-  readonly valueHash: number;
-}
+/** The change of one key. The version is 0 for a deletion, as in the event of a watch. */
+export type KeyEvent = Pick<KeyValue, "key" | "modRevision" | "version">;
 
 /** Returns the oldest revision of which the database has all changes. */
 export function oldestRevision({ compactRevision }: DatabaseFile): number {
   return Math.max(EMPTY_REVISION, compactRevision) + 1;
 }
 
-/** Gives a change the number, the counts and the key of the revision that it has made. */
-export function copyRevisionTo(change: Change, stored: RevisionCounts): void {
-  change.revision = stored.revision;
-  change.creates = stored.creates;
-  change.updates = stored.updates;
-  change.deletes = stored.deletes;
-  change.key = shownKeyOf(change, stored.changedPrefix);
-}
-
-/** Returns the revisions from `first` to `last`, both included, in ascending order. */
+/** Adds the revisions from `first` to `last`, both included, to the tables. */
 export async function readRevisions(
   database: DatabaseFile,
+  tables: ChangeTables,
   first: number,
   last: number,
-): Promise<StoredRevision[]> {
-  const revisions: StoredRevision[] = [];
-  let current: StoredRevision | undefined;
+): Promise<void> {
+  // If the file turns out to be damaged, the same revisions are read again from its salvaged copy.
+  tables.removeFrom(first);
+  const collector = new RevisionCollector(tables);
 
   // The database has a row for each key that a revision changed.
-  for await (const rows of database.rows(first)) {
-    for (const { modRevision: revision, isDeletion, stored } of rows) {
-      if (revision > last) return revisions;
-      const { key, value, version } = decodeKeyValue(stored);
-      const truncatedKey = key.subarray(0, TEXT_BYTES_MAX);
-
-      if (current?.revision === revision) {
-        current.changedPrefix = commonPrefix(current.changedPrefix, truncatedKey);
-      } else {
-        current = newRevision(revision, truncatedKey, value);
-        revisions.push(current);
-      }
-
-      if (isDeletion) {
-        current.deletes++;
-      } else if (version === 1) {
-        current.creates++;
-      } else {
-        current.updates++;
-      }
+  reading: for await (const rows of database.rows(first)) {
+    for (const { modRevision, isDeletion, stored } of rows) {
+      if (modRevision > last) break reading;
+      const { key, version } = decodeKeyValue(stored);
+      collector.add({ key, modRevision, version: isDeletion ? 0 : version });
     }
   }
-  return revisions;
+  collector.flush();
 }
 
-function newRevision(revision: number, key: Uint8Array, value: Uint8Array): StoredRevision {
-  // The key is copied, because a view would keep the database page with its values in memory.
-  const firstKey = new Uint8Array(key);
-  return {
-    revision,
-    firstKey,
-    valueHash: hashOf(value, 0, value.length),
-    changedPrefix: firstKey,
-    creates: 0,
-    updates: 0,
-    deletes: 0,
-  };
+/** Collects the events of each revision into a change. They must come in their order. */
+export class RevisionCollector {
+  readonly #tables: ChangeTables;
+  #change: Change | undefined;
+
+  constructor(tables: ChangeTables) {
+    this.#tables = tables;
+  }
+
+  add({ key, modRevision, version }: KeyEvent): void {
+    if (this.#change?.revision !== modRevision) {
+      this.flush();
+      this.#change = new Change(modRevision);
+      this.#change.revision = modRevision;
+      this.#change.hasChanges = true;
+    }
+
+    const part = new Change(modRevision);
+    part.key = key;
+    if (version === 0) part.deletes = 1;
+    else if (version === 1) part.creates = 1;
+    else part.updates = 1;
+    this.#tables.addPart(this.#change, part);
+  }
+
+  /** Appends the last revision to the tables. */
+  flush(): void {
+    if (this.#change !== undefined) this.#tables.push(this.#change);
+    this.#change = undefined;
+  }
 }

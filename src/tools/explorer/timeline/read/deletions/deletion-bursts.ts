@@ -19,7 +19,6 @@ import {
   DeletionBuilder,
   MASS_DELETION_KEYS_MIN,
   type MassDeletion,
-  userOf,
 } from "./deletion.ts";
 import { kubernetesObjectOf } from "./kubernetes-keys.ts";
 
@@ -121,7 +120,7 @@ export class DeletionBursts {
 
     // The ends of leases form a burst of their own, apart from the deletions of the same user.
     const group = this.#openGroup(groupName);
-    const sender = namespace === undefined ? `${change.kind === "revoke"} ${userOf(change)}` : "";
+    const sender = namespace === undefined ? `${change.kind === "revoke"} ${change.user}` : "";
     let burst = group.get(sender);
     if (burst === undefined) {
       const builder = new DeletionBuilder(change, namespace);
@@ -185,8 +184,10 @@ export class DeletionBursts {
 }
 
 /** Returns whether a change updates a Namespace object of Kubernetes. */
-function isUpdateOfNamespace({ updates, key }: Change): boolean {
-  if (updates !== 1 || key[0] !== SLASH) return false;
+function isUpdateOfNamespace({ updates, puts, openRequests, key }: Change): boolean {
+  // A request whose result is open may be an update.
+  const mayBeUpdate = updates + puts + openRequests === 1;
+  if (!mayBeUpdate || key[0] !== SLASH) return false;
   // The first letter of `namespaces` rules out most updates, without making a string of the key.
   if (key[nextSlash(key, 0) + 1] !== LETTER_N) return false;
   return NAMESPACE_KEY.test(latin1FromBytes(key));

@@ -3,8 +3,6 @@
  * Timeline of `walnut open` marks them, and offers to undo each. This file has the type, and the
  * builder that adds up the requests of one deletion.
  */
-import { textFromUtf8 } from "../../../../../base/binary/text.ts";
-import { senderOf } from "../../../sender.ts";
 import { type Change, commonPrefix } from "../change.ts";
 
 /** A deletion of fewer keys is no mass deletion. */
@@ -22,9 +20,9 @@ export interface MassDeletion {
   readonly to: number;
   /** Its requests in ascending order. Other requests between `from` and `to` are not part of it. */
   readonly requests: readonly number[];
-  /** The number of deleted keys. Unless `accuracy` is `exact`, it is estimated from the log. */
+  /** The number of deleted keys. Unless `accuracy` is `exact`, some of them are only presumed. */
   readonly keys: number;
-  readonly accuracy: "exact" | "about" | "at least";
+  readonly accuracy: "exact" | "about" | "probably at least";
   /** The common prefix of the keys that its requests changed. */
   readonly prefix: Uint8Array;
   /**
@@ -36,11 +34,6 @@ export interface MassDeletion {
   readonly user: string;
   /** Whether all requests are the ends of leases. */
   readonly isLeaseEnd: boolean;
-}
-
-/** Returns the user to whom a change is attributed, or an empty string if none is known. */
-export function userOf({ user, kind }: Change): string {
-  return senderOf(textFromUtf8(user), kind === "revoke");
 }
 
 /** Adds up the requests of a deletion. They must be added in the order of the log. */
@@ -59,7 +52,7 @@ export class DeletionBuilder {
       // The key is copied, because a view would keep its page of the table in memory.
       prefix: first.key.slice(),
       namespace,
-      user: userOf(first),
+      user: first.user,
       isLeaseEnd: first.kind === "revoke",
     };
   }
@@ -74,22 +67,20 @@ export class DeletionBuilder {
 
   add(change: Change): void {
     const previous = this.#deletion;
-    // A change has the revision 0 if its request was not found in `db`.
-    const isEstimate = change.revision === 0;
     this.#requests.push(change.index);
     this.#deletion = {
       ...previous,
       to: change.index,
       keys: previous.keys + change.deletes,
-      accuracy: isEstimate ? "about" : previous.accuracy,
+      accuracy: previous.accuracy === "exact" ? accuracyOf(change) : previous.accuracy,
       prefix: commonPrefix(previous.prefix, change.key),
-      user: previous.user === userOf(change) ? previous.user : "",
+      user: previous.user === change.user ? previous.user : "",
       isLeaseEnd: previous.isLeaseEnd && change.kind === "revoke",
     };
   }
 }
 
-function accuracyOf({ revision, isLowerBound }: Change): MassDeletion["accuracy"] {
-  if (revision > 0) return "exact";
-  return isLowerBound ? "at least" : "about";
+function accuracyOf({ mayDeleteMore, isUnbounded }: Change): MassDeletion["accuracy"] {
+  if (isUnbounded) return "probably at least";
+  return mayDeleteMore ? "about" : "exact";
 }

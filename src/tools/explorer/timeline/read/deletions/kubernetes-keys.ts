@@ -38,19 +38,22 @@ export function isPrefixOfEvents(prefix: Uint8Array): boolean {
   return /^\/[^/]+\/events\//.test(latin1FromBytes(prefix));
 }
 
+/** How many of the keys with some prefix are wanted. `some` means any number of them. */
+export type Overlap = "all" | "some" | "none";
+
 /**
- * Returns whether some keys with this prefix may be objects of the namespace. A prefix that has
- * only Events, and names no namespace, does not count.
+ * Returns how many keys with this prefix are objects of the namespace. A prefix that has only
+ * Events, and names no namespace, does not count.
  */
-export function mayReachNamespace(prefix: Uint8Array, namespace: string): boolean {
+export function namespaceOverlap(prefix: Uint8Array, namespace: string): Overlap {
   const text = latin1FromBytes(prefix);
   const containsRoot = ROOT_PREFIXES.some((root) => root.startsWith(text));
-  if (containsRoot) return true;
+  if (containsRoot) return "some";
   const isBelowRoot = ROOT_PREFIXES.some((root) => text.startsWith(root));
-  if (!isBelowRoot) return false;
+  if (!isBelowRoot) return "none";
 
   // Append a name, so that the prefix can be parsed as a key: `/registry/pods/shop/.` is in `shop`.
   const prefixNamespace = kubernetesObjectOf(Uint8Array.of(...prefix, DOT))?.namespace;
-  if (prefixNamespace !== undefined) return prefixNamespace === namespace;
-  return !isPrefixOfEvents(prefix);
+  if (prefixNamespace !== undefined) return prefixNamespace === namespace ? "all" : "none";
+  return isPrefixOfEvents(prefix) ? "none" : "some";
 }

@@ -42,7 +42,7 @@ export class MassDeletionFinder {
     if (isInSeries) return;
 
     // A deletion whose size is not known may have been large.
-    const isLarge = change.deletes >= MASS_DELETION_KEYS_MIN || change.isLowerBound;
+    const isLarge = change.deletes >= MASS_DELETION_KEYS_MIN || change.isUnbounded;
     if (!isLarge) {
       this.#bursts.add(position, change);
       return;

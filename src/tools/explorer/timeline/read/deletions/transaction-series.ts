@@ -14,7 +14,6 @@ import {
   DeletionBuilder,
   MASS_DELETION_KEYS_MIN,
   type MassDeletion,
-  userOf,
 } from "./deletion.ts";
 
 /** A longer pause after a large transaction ends a series. */
@@ -59,7 +58,7 @@ export class TransactionSeries {
     if (!isLarge && !mayContinueSeries) return false;
     this.#endSeries((series) => this.#hasPausedTooLong(series, position, change));
 
-    const user = userOf(change);
+    const { user } = change;
     const series = this.#seriesByUser.get(user);
     if (series === undefined) {
       const beginsSeries = isLarge && change.deletes > 0;
@@ -116,8 +115,8 @@ function newSeries(position: number, change: Change): Series {
 
 function isLargeTransaction(change: Change): boolean {
   // The kind `mixed` is a transaction with several writes, or any revision of a source without a
-  // log. `isLowerBound` marks the deletion of a range of unknown size (`../change.ts`).
-  if (change.kind !== "mixed" || change.isLowerBound) return false;
+  // log. `isUnbounded` marks the deletion of a range of unknown size (`../change.ts`).
+  if (change.kind !== "mixed" || change.isUnbounded) return false;
   const keyCount = totalOf(change);
   // Only a change from a log has a time.
   const isFromLog = !Number.isNaN(change.axisTime);
@@ -132,8 +131,8 @@ function isLargeTransaction(change: Change): boolean {
  * name its keys one by one, and stay within the first path segment of the job's prefix.
  */
 function mayBeRemainderOf({ prefix }: MassDeletion, change: Change): boolean {
-  const { kind, key, isLowerBound } = change;
-  const namesItsKeys = (kind === "mixed" || kind === "delete") && !isLowerBound;
+  const { kind, key, isUnbounded } = change;
+  const namesItsKeys = (kind === "mixed" || kind === "delete") && !isUnbounded;
   if (!namesItsKeys || totalOf(change) >= FULL_TRANSACTION_KEYS_MIN) return false;
 
   const firstSegment = prefix.subarray(0, nextSlash(prefix, 0) + 1);

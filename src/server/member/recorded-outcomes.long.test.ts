@@ -7,6 +7,7 @@ import { CRASH_MODES } from "../../../sim/disk-state.ts";
 import { SimDisk } from "../../../sim/disk.ts";
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import { Compare, type RequestOp } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import { type Entry, EntryType } from "../../base/proto/raft.ts";
 import { SeededRandom } from "../../base/test-support/seeded-random.ts";
 import { layoutOf } from "../../storage/data-directory/layout.ts";
 import { listRecordFiles } from "../../storage/outcomes/files.ts";
@@ -30,7 +31,7 @@ import {
 
 const { outcomesDir, walDir } = layoutOf(DATA_DIR);
 
-function entriesOf(disk: SimDisk): { index: number; term: number; data: Uint8Array }[] {
+function entriesOf(disk: SimDisk): Entry[] {
   const log = new DurableLog(walDir);
   log.load(disk);
   return Array.from(log.entries(), ([index, mark]) => ({ ...mark, index })).sort(
@@ -139,8 +140,8 @@ test("a certificate's name of any form is in the entry, and does not make a requ
   await stopMember(running);
 
   const parts = new EntryParts();
-  const logged = entriesOf(running.disk).flatMap(({ data }) =>
-    parts.read(data) && parts.kind === RequestField.put
+  const logged = entriesOf(running.disk).flatMap(({ type, data }) =>
+    type === EntryType.normal && parts.read(data) && parts.kind === RequestField.put
       ? textOf(data.subarray(parts.certificateStart, parts.certificateEnd))
       : [],
   );

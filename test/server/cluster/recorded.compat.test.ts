@@ -11,7 +11,7 @@ import { textFromUtf8 } from "../../../src/base/binary/text.ts";
 import { NodeDisk } from "../../../src/base/platform/node/disk.ts";
 import { NodeClock } from "../../../src/base/platform/node/clock.ts";
 import { EntryParts, RequestField } from "../../../src/base/proto/entry-parts.ts";
-import type { Entry } from "../../../src/base/proto/raft.ts";
+import { type Entry, EntryType } from "../../../src/base/proto/raft.ts";
 import { layoutOf } from "../../../src/storage/data-directory/layout.ts";
 import { believedOutcomes } from "../../../src/storage/outcomes/test-support/read-all.ts";
 import { readWal } from "../../../src/storage/wal/read.ts";
@@ -37,7 +37,8 @@ async function entriesOf(dataDir: string): Promise<readonly Entry[]> {
 function sendersOf(entries: readonly Entry[]): string[] {
   const kinds = ["put", "deleteRange", "txn", "leaseGrant", "leaseRevoke"] as const;
   const parts = new EntryParts();
-  return entries.flatMap(({ data }) => {
+  return entries.flatMap(({ type, data }) => {
+    if (type !== EntryType.normal) return [];
     const kind = parts.read(data) && kinds.find((each) => RequestField[each] === parts.kind);
     if (typeof kind !== "string") return [];
     const user = textFromUtf8(data.subarray(parts.userStart, parts.userEnd));
@@ -114,8 +115,10 @@ test(
     };
 
     // 1. Each way into the log names the certificate. An expiry has no client.
-    const lease = (await send(withCertificate, "lease grant 2")).split(" ")[1]!;
-    await send(withCertificate, `put leased 1 --lease=${lease}`);
+    const grant = async (): Promise<string> =>
+      (await send(withCertificate, "lease grant 2")).split(" ")[1]!;
+    await send(withCertificate, `lease revoke ${await grant()}`);
+    await send(withCertificate, `put leased 1 --lease=${await grant()}`);
     await send(withCertificate, "lock leased-lock --ttl=60 true");
     while ((await send(withCertificate, "get leased")) !== "");
     await cluster.moveLeader(cluster.members[1]!);
@@ -170,7 +173,7 @@ test(
     await member.stop();
 
     const entries = await entriesOf(dataDir);
-    assert.deepEqual(sendersOf(entries).slice(-3), ["put /", "put /root", "put root/"]);
+    assert.deepEqual(sendersOf(entries).slice(-2), ["put /root", "put root/"]);
     const believed = await believedOutcomes(new NodeDisk(), layoutOf(dataDir).outcomesDir, entries);
     const revisions = [...believed.values()].flatMap((each) =>
       each.hasChanges ? each.revision : [],

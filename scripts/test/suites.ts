@@ -75,6 +75,7 @@ export const SUITES: Readonly<Record<SuiteName, Suite>> = {
         "age",
         "bsdutils",
         "curl",
+        "haproxy",
         "iproute2",
         "nghttp2-client",
         "nginx",

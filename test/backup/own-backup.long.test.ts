@@ -135,6 +135,22 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     },
   );
 
+  await t.test("archive verify asks a cluster for its backup, and compares the two", async () => {
+    await site.must("walnut certificate root --cluster-dir prod -o admin");
+    const as = (user: string): string =>
+      `--endpoints ${site.urls[0]} --cacert ${user}/ca.pem --cert ${user}/cert.pem --key ${user}/key.pem`;
+    const key = "--backup-identity-file prod/backup-key.txt";
+    assert.match(
+      await site.must(`walnut archive verify ${key} ${as("admin")}`),
+      /^file:.*\/backup\n[^]*with the cluster: .* is up to date/,
+    );
+    const earlier = `file://${site.path("earlier")}`;
+    const stale = await site.shell(`walnut archive verify ${earlier} ${key} ${as("admin")}`);
+    assert.equal(stale.code, 4, stale.stderr);
+    assert.match(stale.stdout, /lacks the cluster's later entries/);
+    await site.fails(`walnut archive verify ${as("shop")}`, /only to the role root/);
+  });
+
   await t.test("log and the Timeline mark a denied request as rejected", async () => {
     await site.fails(
       "walnut del /bank --cluster-dir prod --cert shop/cert.pem --key shop/key.pem",
@@ -176,10 +192,8 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     const other = new SecureSite(inner);
     await other.init("", ["m1"]);
     await other.start("m1");
-    await other.fails(
-      "walnut history k --cluster-dir prod",
-      /has no backup-url: run the command on a member's/,
-    );
+    await other.fails("walnut history backup: k --cluster-dir prod", /has no backup-url/);
+    await other.fails("walnut archive verify --cluster-dir prod", /writes no backup/);
     await other.must(
       `cp ${site.path("prod/backup-key.txt")} prod; grep ^backup-url ${site.path("prod/walnut.yml")} >>prod/walnut.yml`,
     );

@@ -94,6 +94,8 @@ const NEWEST_SNAPSHOT =
   /^walnut: \S+ is an archive: reading its newest snapshot, of revision 2\. .*recover .*\n$/;
 const NOT_THERE = fails(/stat .*: no such file or directory/);
 
+const OPEN_PORT = fails(/LOG_DENIED: .*this port admits everybody.*name a member's data directory/);
+
 const NO_LOG = {
   server: refuses(URL, "a log", "name a data directory"),
   empty: fails(/no \.wal file at empty, which is neither .*: name a data directory/),
@@ -209,6 +211,7 @@ const TABLE: Readonly<Record<string, Row>> = {
       prints(/green[^]*blue/),
       prints(/green[^]*blue/, /has no requests/),
     ),
+    server: OPEN_PORT,
     backup: prints(
       /^revision 2: [^]*"green"[^]*^revision 3: [^]*"blue"/m,
       /^(walnut: The log begins at entry \d+: .*\n)?$/,

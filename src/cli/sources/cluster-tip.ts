@@ -1,6 +1,6 @@
 /**
- * Asks the members of a cluster directory how far they have applied their log, so that a backup can
- * be compared with them. A backup is also read after its cluster is gone, so it is no error if the
+ * Asks the members of a cluster how far they have applied their log, so that a backup can be
+ * compared with them. A backup is also read after its cluster is gone, so it is no error if the
  * members cannot be reached.
  */
 import { CodedError } from "../../base/errors.ts";
@@ -11,6 +11,7 @@ import { isKnown } from "../../readers/cluster/facts.ts";
 import { EndpointProbe } from "../../readers/cluster/probe/endpoint-probe.ts";
 import { processIo } from "../io/command-io.ts";
 import { CommandFailure } from "../io/failure.ts";
+import type { ParsedFlags } from "../connection/global-flag-values.ts";
 import { resolveGlobals } from "../connection/global-flags.ts";
 
 const CALL_TIMEOUT_MS = seconds(3);
@@ -19,12 +20,17 @@ const CALL_TIMEOUT_MS = seconds(3);
  * Returns the options with which root connects to the members that a cluster directory lists.
  * Returns undefined if the directory lacks the files for that, as when it has only the backup's URL
  * and key.
+ *
+ * @param flags the flags for a connection, which take precedence over the directory
  */
-export async function maybeRootOptions(clusterDir: string): Promise<ClientOptions | undefined> {
+export async function maybeRootOptions(
+  clusterDir: string,
+  flags: ParsedFlags = {},
+): Promise<ClientOptions | undefined> {
   // Node would print a deprecation warning for every TLS connection to an IP address.
   process.noDeprecation = true;
   try {
-    const { client } = await resolveGlobals({ clusterDir }, processIo());
+    const { client } = await resolveGlobals({ ...flags, clusterDir }, processIo());
     return client;
   } catch (error) {
     if (error instanceof CodedError || error instanceof CommandFailure) return undefined;

@@ -26,3 +26,19 @@ export function oneFileDisk(file: DiskFile): Disk {
     syncFolder: reject,
   };
 }
+
+/** Returns a disk that has `file` at `path`, beside all files of `disk`. */
+export function diskWithFile(disk: Disk, path: string, file: DiskFile): Disk {
+  const fileDisk = oneFileDisk(file);
+  const diskOf = (wanted: string): Disk => (wanted === path ? fileDisk : disk);
+  return {
+    open: (wanted, mode) => diskOf(wanted).open(wanted, mode),
+    stat: (wanted) => diskOf(wanted).stat(wanted),
+    list: (wanted) => disk.list(wanted),
+    makeFolder: (wanted) => disk.makeFolder(wanted),
+    rename: (from, to) => disk.rename(from, to),
+    removeFile: (wanted) => disk.removeFile(wanted),
+    removeTree: (wanted) => disk.removeTree(wanted),
+    syncFolder: (wanted) => disk.syncFolder(wanted),
+  };
+}

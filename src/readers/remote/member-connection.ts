@@ -78,19 +78,14 @@ export class MemberConnection {
   }
 
   /** Fills `into` with listed bytes of a file. Returns false if the file has been purged. */
-  async read({ name, size, tail }: ListedFile, into: Uint8Array, offset: number): Promise<boolean> {
-    const tailOffset = size - tail.length;
-    const head = into.subarray(0, Math.max(0, tailOffset - offset));
-    const tailStart = Math.max(0, offset - tailOffset);
-    into.set(tail.subarray(tailStart, tailStart + into.length - head.length), head.length);
-
+  async read(name: string, into: Uint8Array, offset: number): Promise<boolean> {
     let nextStart = 0;
     let isPurged = false;
     const readPieces = async (): Promise<void> => {
-      while (nextStart < head.length && !isPurged) {
+      while (nextStart < into.length && !isPurged) {
         const start = nextStart;
         nextStart += LOG_READ_BYTES_MAX;
-        const piece = head.subarray(start, nextStart);
+        const piece = into.subarray(start, nextStart);
         const wasRead = await this.guard(() => this.#readPiece(name, piece, offset + start));
         if (!wasRead) isPurged = true;
       }

@@ -13,7 +13,7 @@ import { diskErrorOf } from "../../base/platform/disk-error.ts";
 import { Lane } from "../../base/platform/lane.ts";
 import { baseName, joinPath, parentPath } from "../../base/platform/paths.ts";
 import type { ListedFile } from "../../base/proto/generated/walnutpb/log.ts";
-import { kibibytes } from "../../base/units.ts";
+import { kibibytes, mebibytes } from "../../base/units.ts";
 import { type Layout, layoutOf } from "../../storage/data-directory/layout.ts";
 import { fetchSnapshot } from "../database/server-snapshot.ts";
 import { createTemporaryFile } from "../database/temporary-file.ts";
@@ -23,6 +23,7 @@ import { MemberFile } from "./member-file.ts";
 
 /** A last segment without any zeros after its records would count as damaged. */
 const ZERO_BYTES = kibibytes(4);
+const FETCH_BYTES = mebibytes(4);
 
 export interface MemberDiskOptions {
   readonly localDisk: Disk;
@@ -96,6 +97,16 @@ export class MemberDisk implements Disk {
     return { modifiedMs: file.modifiedUs / 1000, createdMs: file.createdUs / 1000 };
   }
 
+  /**
+   * Fetches `db` and all files, so that neither a purge nor a failure of the member can change what
+   * is read from then on. It needs the option `keepsCopies`.
+   */
+  async fetchAll(onProgress: (done: number, total: number) => void): Promise<void> {
+    this.#database ??= this.#fetchDatabase(onProgress);
+    await this.#database;
+    while (!(await this.#readFiles(onProgress))) await this.dropPurgedCopies();
+  }
+
   /** Frees the copies of the files that the member has purged. */
   async dropPurgedCopies(): Promise<void> {
     for (const [name, copy] of this.#copies) {
@@ -138,13 +149,35 @@ export class MemberDisk implements Disk {
   async #read(path: string, into: Uint8Array, offset: number): Promise<boolean> {
     const file = this.#maybeFileAt(path);
     if (file === undefined) return false;
-    const isCopied = this.#options.keepsCopies && parentPath(path) === this.layout.walDir;
-    if (!isCopied) return this.#connection.read(file, into, offset);
-    const copy = this.#copies.getOrInsertComputed(
-      file.name,
-      () => new FileCopy(this.#connection, this.#options),
-    );
-    return copy.read(file, into, offset);
+
+    // The listing has brought the bytes that the member may still rewrite.
+    const { name, size, tail } = file;
+    const tailOffset = size - tail.length;
+    const head = into.subarray(0, Math.max(0, tailOffset - offset));
+    const tailStart = Math.max(0, offset - tailOffset);
+    into.set(tail.subarray(tailStart, tailStart + into.length - head.length), head.length);
+
+    if (!this.#options.keepsCopies) return this.#connection.read(name, head, offset);
+    const newCopy = (): FileCopy => new FileCopy(this.#connection, name, this.#options);
+    return this.#copies.getOrInsertComputed(name, newCopy).read(head, offset);
+  }
+
+  /** Reads each listed file to its end. Returns false if one of them has been purged meanwhile. */
+  async #readFiles(onProgress: (done: number, total: number) => void): Promise<boolean> {
+    const { files } = this.#connection;
+    const totalBytes = files.reduce((total, { size }) => total + size, 0);
+    const buffer = new Uint8Array(FETCH_BYTES);
+    let doneBytes = 0;
+    for (const { name, size } of files) {
+      const path = joinPath(this.layout.memberDir, name);
+      for (let offset = 0; offset < size; offset += FETCH_BYTES) {
+        const piece = buffer.subarray(0, size - offset);
+        if (!(await this.#read(path, piece, offset))) return false;
+        doneBytes += piece.length;
+        onProgress(doneBytes, totalBytes);
+      }
+    }
+    return true;
   }
 
   /** Returns the size of `db`, which is an estimate until it has been fetched. */
@@ -155,12 +188,12 @@ export class MemberDisk implements Disk {
     return dbSize;
   }
 
-  async #fetchDatabase(): Promise<DiskFile> {
+  async #fetchDatabase(onProgress?: (done: number, total: number) => void): Promise<DiskFile> {
     const connection = this.#connection;
     const { client, url } = connection.endpoint;
     const { localDisk: disk, temporaryDirectory } = this.#options;
     const file = await connection.guard(() =>
-      fetchSnapshot(client, url, { disk, temporaryDirectory }),
+      fetchSnapshot(client, url, { disk, temporaryDirectory }, onProgress),
     );
     try {
       // As in a data directory, the log must have every entry that `db` has applied.
@@ -173,23 +206,25 @@ export class MemberDisk implements Disk {
   }
 }
 
-/** Keeps the beginning of a segment, as far as it has been read without a gap. */
+/** Keeps the beginning of a member's file, as far as it has been read without a gap. */
 class FileCopy {
   readonly #connection: MemberConnection;
+  readonly #name: string;
   readonly #options: MemberDiskOptions;
   readonly #lane = new Lane();
   #file: DiskFile | undefined;
   #copiedBytes = 0;
 
-  constructor(connection: MemberConnection, options: MemberDiskOptions) {
+  constructor(connection: MemberConnection, name: string, options: MemberDiskOptions) {
     this.#connection = connection;
+    this.#name = name;
     this.#options = options;
   }
 
   /** Returns false if the bytes are not in the copy, and the file has been purged. */
-  read(listed: ListedFile, into: Uint8Array, offset: number): Promise<boolean> {
+  read(into: Uint8Array, offset: number): Promise<boolean> {
     return this.#lane.run(async () => {
-      if (offset > this.#copiedBytes) return this.#connection.read(listed, into, offset);
+      if (offset > this.#copiedBytes) return this.#connection.read(this.#name, into, offset);
 
       const { localDisk, temporaryDirectory } = this.#options;
       this.#file ??= await createTemporaryFile(localDisk, temporaryDirectory);
@@ -198,7 +233,7 @@ class FileCopy {
 
       const missing = into.subarray(known.length);
       if (missing.length === 0) return true;
-      if (!(await this.#connection.read(listed, missing, this.#copiedBytes))) return false;
+      if (!(await this.#connection.read(this.#name, missing, this.#copiedBytes))) return false;
       await this.#file.write([missing], this.#copiedBytes);
       this.#copiedBytes += missing.length;
       return true;

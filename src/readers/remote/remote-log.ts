@@ -28,11 +28,7 @@ export interface RemoteLogOptions extends MemberDiskOptions {
 export class RemoteLog {
   /** The disk on which the paths of `source` exist, beside the files of this machine. */
   readonly disk: MemberDisk;
-  readonly source: LogSource & {
-    outcomesDir: string;
-    committedTo: () => number;
-    waitForMore: () => Promise<void>;
-  };
+  readonly source: LogSource;
   /** Whether the member has proved that it had every acknowledged write when it was chosen. */
   readonly isCurrent: boolean;
   /** Reads the dates of the member's files. */

@@ -79,7 +79,7 @@ export interface MemberServices {
     | "snapshot"
   >;
   /** What the service Log needs to serve the files of the log. */
-  readonly files: Pick<StoredFiles, "disk" | "layout" | "appliedIndex" | "logEnd">;
+  readonly files: Pick<StoredFiles, "disk" | "layout" | "outcomes" | "appliedIndex" | "logEnd">;
   readonly auth: AuthCalls;
   /** Checks the permissions for calls that have no log entry. */
   readonly access: AccessChecks;

@@ -70,6 +70,11 @@ export class FileWriter {
     return this.#state === "abandoned" && this.#work !== undefined;
   }
 
+  /** The work on the queued blocks, or undefined if there is none. It may hang, but never rejects. */
+  get work(): Promise<void> | undefined {
+    return this.#work;
+  }
+
   /** Queues a block. The first block of each file must have the offset 0. */
   write(fileIndex: number, offset: number, bytes: Uint8Array): void {
     if (this.#state !== "open") return;

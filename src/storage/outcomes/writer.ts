@@ -87,6 +87,11 @@ export class OutcomeWriter {
     this.#files.write(this.#fileIndex, this.#blockOffset, this.#block.encode());
   }
 
+  /** The writes in progress, or undefined if there are none. They may hang, but never reject. */
+  get pendingWrites(): Promise<void> | undefined {
+    return this.#files.work;
+  }
+
   /** Deletes the files whose segments are gone, in the background. */
   purge(): void {
     this.#files.purge();

@@ -98,21 +98,21 @@ export const ARCHIVE_ENTRY = {
     verify: {
       summary: "Check a backup with a test restore, and list the states that can be recovered",
       examples: [
+        "walnut archive verify --endpoints=127.0.0.1:2379    # asks the cluster for its backup, and compares the two",
         "walnut archive verify s3://bucket/prod",
-        "walnut archive verify file:///backup/etcd",
       ],
       arguments: {
-        "[url]": orOwnBackup(
-          "the URL of a backup, or the directory of an archive in the older format",
-        ),
+        "[url]":
+          "the URL of a backup, or the directory of an archive in the older format; by default the backup of the cluster that the flags name",
       },
-      withoutSource: "backup",
+      withoutSource: "backup or cluster",
       flags: {
         ...BACKUP_IDENTITY,
         "--scratch <dir>":
           "a directory with space for two databases; by default the system's temporary directory",
         "--json": "print one JSON object per line",
-        ...CLUSTER_DIR,
+        "--endpoints <urls>": endpointsFlag("compare the backup with this cluster"),
+        ...CONNECTION,
       },
       load: async () => (await import("./verify.ts")).archiveVerify,
     },

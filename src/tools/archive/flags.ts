@@ -24,6 +24,7 @@ export interface VerifyFlags {
   readonly backupIdentityFile?: string;
   readonly scratch?: string;
   readonly json?: boolean;
+  readonly endpoints?: string;
   readonly clusterDir?: string;
   /**
    * This is not a flag. It is set if the command reads the backup that the cluster directory (made

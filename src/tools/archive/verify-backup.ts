@@ -6,10 +6,10 @@ import type { TimelineReport } from "../../backup/continuous/reading/timeline-ch
 import { type BackupReport, verifyBackup } from "../../backup/continuous/reading/verify.ts";
 import { isUnreadable } from "../../backup/service/errors.ts";
 import type { Reach } from "../../readers/cluster/backup-reach.ts";
-import { FILES, mustClusterDir } from "../../config/cluster-dir/layout.ts";
+import type { ClientOptions } from "../../client/client.ts";
+import { FILES } from "../../config/cluster-dir/layout.ts";
 import type { NodePlatform } from "../../cli/command/command.ts";
 import { humanBytes } from "../../base/display/human-bytes.ts";
-import { cleanEnvironment } from "../../config/environment/environment.ts";
 import { ageClause } from "../../cli/print/backup-age.ts";
 import { print } from "../../cli/print/print.ts";
 import {
@@ -17,7 +17,7 @@ import {
   withBackupStorage,
   withPhaseBars,
 } from "../../cli/sources/backup-storage.ts";
-import { maybeClusterTip, maybeRootOptions } from "../../cli/sources/cluster-tip.ts";
+import { maybeClusterTip } from "../../cli/sources/cluster-tip.ts";
 import { compareWithCluster } from "../../cli/sources/own-backup.ts";
 import type { VerifyFlags } from "./flags.ts";
 
@@ -37,12 +37,13 @@ const CAUSE_TEXTS: Readonly<Record<TimelineReport["record"]["cause"], string>> =
 const CATCH_UP_MS = 20_000;
 
 /**
- * Verifies the backup, and prints what can be restored from it. If a cluster directory (made by
- * `walnut init`) names this backup, it also prints whether the backup keeps up with that cluster.
+ * Verifies the backup, and prints what can be restored from it. If the flags name a cluster, it
+ * also prints whether the backup keeps up with that cluster.
  *
  * @param scratch an empty directory
- * @returns whether the backup is undamaged and, if it belongs to a cluster directory, is proven to
- *   be current
+ * @param client the options for connecting to the members, or undefined if they cannot be asked
+ * @returns whether the backup is undamaged and, if the flags name a cluster, is proven to be
+ *   current
  * @throws BackupError, DiskError
  */
 export async function printBackupReport(
@@ -50,10 +51,13 @@ export async function printBackupReport(
   url: string,
   scratch: string,
   flags: VerifyFlags,
+  client: ClientOptions | undefined,
 ): Promise<boolean> {
+  // A backup that is named only by its URL may belong to any cluster.
+  const hasCluster = client !== undefined || flags.ownBackup !== undefined;
   const { report, reach } = await withBackupStorage(platform, url, flags, async (dependencies) => {
     // The comparison comes first, so that the test recovery includes the entries that it waits for.
-    const reach = await maybeCompareWithCluster(dependencies, flags);
+    const reach = hasCluster ? await maybeCompareWithCluster(dependencies, client) : undefined;
     const catalog = await Catalog.open(dependencies);
     const database = join(scratch, "db");
     const report = await withPhaseBars((onProgress) =>
@@ -68,16 +72,13 @@ export async function printBackupReport(
 }
 
 /**
- * Returns whether the backup of a cluster directory has all entries that the cluster has applied.
- * Returns undefined for a backup that was named by its URL, since that may belong to any cluster,
- * and for an unreadable backup.
+ * Returns whether the backup has all that the cluster has applied, or undefined if it is
+ * unreadable.
  */
 async function maybeCompareWithCluster(
   dependencies: BackupPlatform,
-  flags: VerifyFlags,
+  client: ClientOptions | undefined,
 ): Promise<Reach | undefined> {
-  if (flags.ownBackup === undefined) return undefined;
-  const client = await maybeRootOptions(mustClusterDir(flags.clusterDir, cleanEnvironment()));
   const cluster = await maybeClusterTip(client);
   try {
     const { reach } = await compareWithCluster(dependencies, client, cluster, CATCH_UP_MS);

@@ -14,8 +14,10 @@ import { WAL_DIRECTORY } from "../../backup/archive/layout.ts";
 import { describeWrongKind } from "../../readers/source/source-parts.ts";
 import type { Source } from "../../readers/source/source.ts";
 import type { OwnContext } from "../../cli/command/command.ts";
+import { namesCluster } from "../../cli/connection/named-cluster.ts";
 import { sourceAt } from "../../cli/sources/source.ts";
 import { withTemporaryDirectory } from "../../cli/process/temporary-directories.ts";
+import { backupUrlOf, maybeClientOptions } from "./cluster-backup.ts";
 import type { VerifyFlags } from "./flags.ts";
 import { printArchiveReport } from "./verify-archive.ts";
 
@@ -23,16 +25,30 @@ const EXIT_LOST = 4;
 
 /** Prints the report, and returns the exit code. */
 export async function archiveVerify(
-  { platform }: OwnContext,
-  [given]: [string],
+  { platform, reject }: OwnContext,
+  [argument]: [string?],
   flags: VerifyFlags,
 ): Promise<number> {
+  // The members know best where their backup is, so `--endpoints` overrides the cluster directory.
+  const hasEndpoints = flags.endpoints !== undefined;
+  const asksCluster = argument === undefined || (hasEndpoints && flags.ownBackup === "implied");
+  if (asksCluster && !namesCluster(flags)) {
+    reject(
+      "missing required argument 'url'; for a running cluster, give --endpoints or --cluster-dir",
+    );
+  }
+  const client = await maybeClientOptions(flags, asksCluster);
+  const given = asksCluster ? await backupUrlOf(client!) : argument;
+
   const source = await sourceAt(platform.disk, given, "never");
+  if (hasEndpoints && source.kind !== "backup") {
+    reject("--endpoints needs the URL of a backup: an archive cannot be compared with a cluster");
+  }
   const location = source.kind === "backup" ? source.given : archiveDirectoryOf(source);
   const verify = async (scratch: string): Promise<boolean> => {
     if (source.kind !== "backup") return printArchiveReport(platform, location, scratch, flags);
     const { printBackupReport } = await import("./verify-backup.ts");
-    return printBackupReport(platform, location, scratch, flags);
+    return printBackupReport(platform, location, scratch, flags, client);
   };
 
   const scratchParent = flags.scratch === undefined ? tmpdir() : resolve(flags.scratch);

@@ -31,8 +31,8 @@ test("the command that a plan prints keeps its exceptions and its key, and a ser
   assert.match(single.stdout, / --only-key-hex 61 /);
 
   const url = server.clientUrls[0]!;
-  const refused = await runWalnut("undo", url, ...range, "--except=rev:6");
-  assert.match(refused.stderr, /--except and --only-deletes need each change of the range/);
+  const fromSnapshot = await runWalnut("undo", url, ...range, "--except=rev:6");
+  assert.deepEqual(keysOf(fromSnapshot.stdout), ["a", "b"], fromSnapshot.stderr);
   const written = await runWalnut("undo", url, ...range, "--only-key=a", `--endpoints=${url}`);
   assert.match(written.stdout, /^1 key restored/m, written.stderr);
   assert.deepEqual([await server.client.get("a"), await server.client.get("a1")], ["old", "new"]);

@@ -211,6 +211,6 @@ export const METHODS: Readonly<Record<string, MethodRow>> = {
   "/v3electionpb.Election/Resign": ["v3electionpb.ResignRequest","v3electionpb.ResignResponse","unary"],
   "/v3lockpb.Lock/Lock": ["v3lockpb.LockRequest","v3lockpb.LockResponse","unary"],
   "/v3lockpb.Lock/Unlock": ["v3lockpb.UnlockRequest","v3lockpb.UnlockResponse","unary"],
-  "/walnutpb.Log/List": ["walnutpb.ListRequest","walnutpb.ListResponse","unary"],
-  "/walnutpb.Log/Read": ["walnutpb.ReadRequest","walnutpb.ReadResponse","unary"],
+  "/walnutpb.Log/List": ["walnutpb.ListRequest","walnutpb.ListResponse","serverStreaming"],
+  "/walnutpb.Log/Read": ["walnutpb.ReadRequest","walnutpb.ReadResponse","serverStreaming"],
 };

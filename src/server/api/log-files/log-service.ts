@@ -18,6 +18,7 @@ import { Lane } from "../../../base/platform/lane.ts";
 import { SMALL_RESPONSE_BYTES } from "../../../base/platform/work-memory.ts";
 import { varintSize, writeVarint } from "../../../base/proto/fast/varint.ts";
 import {
+  type ListedFile,
   ListRequest,
   ListResponse,
   ReadRequest,
@@ -31,6 +32,8 @@ import { ServedFiles, type WrittenEnd } from "./served-files.ts";
 
 /** A waiting listing checks the member's state at this interval, so that writes need not tell it. */
 const CHECK_INTERVAL_MS = 20;
+/** A listing waits this long for the outcomes to be written. */
+const RECORD_WAIT_MS_MAX = 1_000;
 /** The budget for unsent reads on a member that has no memory limit. */
 const UNSENT_BYTES_MAX = mebibytes(32);
 /** An estimate of the time for which encrypting and sending a byte occupies the event loop. */
@@ -46,6 +49,7 @@ export class LogService {
   readonly #buffers = new RecycledBuffers();
   readonly #largeReads = new Lane();
   readonly #pacer: BackgroundPacer;
+  #listedOutcomes: readonly ListedFile[] = [];
 
   constructor(dependencies: ServiceDependencies) {
     const { clock, member } = dependencies;
@@ -56,7 +60,7 @@ export class LogService {
   }
 
   /** Serves `List`. */
-  async list(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
+  async *list(bytes: Uint8Array, call: Call): AsyncGenerator<Uint8Array> {
     const { clock, member } = this.#dependencies;
     const { awaitedIndex } = decodeRequest(ListRequest, bytes);
     await this.#admit(call);
@@ -69,16 +73,16 @@ export class LogService {
     // An entry is written, then applied, and then its outcome is recorded. The listing goes
     // backwards, so that the segments have every entry that its other parts speak of.
     const { appliedIndex } = member.files;
-    const outcomes = await this.#files.listOutcomes();
+    const outcomes = await this.#listOutcomes();
     const segments = await this.#files.listSegments(await this.#logEnd(call));
     const files = [...segments, ...outcomes, ...(await this.#files.listSnapshots())];
 
     const header = member.requests.header();
-    return ListResponse.encode({ header, run: this.#run, appliedIndex, files }).finish();
+    yield ListResponse.encode({ header, run: this.#run, appliedIndex, files }).finish();
   }
 
-  /** Serves `Read`. The response owns a reservation, which the transport releases. */
-  async read(bytes: Uint8Array, call: Call): Promise<MessageInParts> {
+  /** Serves `Read`. */
+  async *read(bytes: Uint8Array, call: Call): AsyncGenerator<MessageInParts> {
     const request = decodeRequest(ReadRequest, bytes);
     await this.#admit(call);
     if (request.run !== this.#run) {
@@ -89,7 +93,10 @@ export class LogService {
     }
 
     const length = Math.min(request.length, LOG_READ_BYTES_MAX);
-    if (length <= SMALL_RESPONSE_BYTES) return this.#readFile({ ...request, length }, call);
+    if (length <= SMALL_RESPONSE_BYTES) {
+      yield await this.#readFile({ ...request, length }, call);
+      return;
+    }
 
     const reservation = this.#budget.reservationFor(call.peer);
     try {
@@ -99,10 +106,9 @@ export class LogService {
         await this.#pacer.pauseAfter(length * WORK_MS_PER_BYTE);
         return this.#readFile({ ...request, length }, call);
       });
-      return { ...response, room: reservation };
-    } catch (error) {
+      yield { ...response, room: reservation };
+    } finally {
       reservation.release();
-      throw error;
     }
   }
 
@@ -132,6 +138,22 @@ export class LogService {
         buffers.give(buffer);
       },
     };
+  }
+
+  /**
+   * Lists the record once it has the outcomes of all applied entries. If its disk hangs, it is not
+   * touched, so that the log can still be served.
+   */
+  async #listOutcomes(): Promise<readonly ListedFile[]> {
+    const { clock, member } = this.#dependencies;
+    const { outcomes } = member.files;
+    outcomes.flush();
+    const { promise: isWritten, resolve } = Promise.withResolvers<boolean>();
+    const timer = clock.after(RECORD_WAIT_MS_MAX, () => resolve(false));
+    void Promise.resolve(outcomes.pendingWrites).then(() => resolve(true));
+    if (await isWritten) this.#listedOutcomes = await this.#files.listOutcomes();
+    timer.cancel();
+    return this.#listedOutcomes;
   }
 
   /** Returns the end of the log. During a cut it waits, because the new segment has no name yet. */

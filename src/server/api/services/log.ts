@@ -3,6 +3,7 @@
  * (docs/reference/history.md#read-a-running-cluster). Most members are never asked, so the code
  * that does the work is loaded at the first call. The JSON gateway has no path for this service.
  */
+import type { Handler } from "../../../net/grpc/handler.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
 import type { LogService } from "../log-files/log-service.ts";
 import type { HandlerEntry, ServiceDependencies } from "../request-handling.ts";
@@ -19,24 +20,15 @@ export function logHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
       const { LogService } = await import("../log-files/log-service.ts");
       return new LogService(dependencies);
     });
+  const handlerOf = (method: "list" | "read"): Handler => ({
+    kind: "serverStreaming",
+    hasLargeAnswers: method === "read",
+    async *handle(bytes, call) {
+      yield* (await service())[method](bytes, call);
+    },
+  });
   return [
-    [
-      "/walnutpb.Log/List",
-      { kind: "unary", handle: async (bytes, call) => (await service()).list(bytes, call) },
-    ],
-    [
-      "/walnutpb.Log/Read",
-      {
-        kind: "unary",
-        hasLargeAnswers: true,
-        handle: (bytes, call) => {
-          service()
-            .then((loaded) => loaded.read(bytes, call))
-            .then((response) => call.answerInParts(response))
-            .catch((error: unknown) => call.fail(error));
-          return undefined;
-        },
-      },
-    ],
+    ["/walnutpb.Log/List", handlerOf("list")],
+    ["/walnutpb.Log/Read", handlerOf("read")],
   ];
 }

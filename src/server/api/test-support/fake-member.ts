@@ -107,6 +107,7 @@ export class FakeMember implements MemberServices {
   readonly files: MemberServices["files"] = {
     disk: new MemoryDisk(),
     layout: layoutOf("/data"),
+    outcomes: { flush: () => undefined, pendingWrites: undefined },
     appliedIndex: 0,
     logEnd: () => ({ sequence: 0, offset: 0, lastIndex: 0 }),
   };

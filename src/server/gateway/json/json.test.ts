@@ -40,7 +40,7 @@ test("every path of the gateway has a method, and every method with a path in et
   for (const path of served) assert.ok(METHOD_PATHS.includes(path), path);
   assert.deepEqual(
     METHOD_PATHS.filter((path) => !served.has(path) && !path.startsWith("/grpc.")),
-    ["/etcdserverpb.KV/RangeStream"],
+    ["/etcdserverpb.KV/RangeStream", "/walnutpb.Log/List", "/walnutpb.Log/Read"],
   );
 });
 

@@ -16,11 +16,13 @@ import type { Damage } from "../../../storage/bolt/known-damage.ts";
 import type { ReadTransaction } from "../../../storage/bolt/transaction.ts";
 import { Scrub } from "../../../storage/bolt/check/scrub.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
+import type { OutcomeWriter } from "../../../storage/outcomes/writer.ts";
 import { checkWrittenLog } from "../../../storage/wal/check-written.ts";
 import { WalError } from "../../../storage/wal/errors.ts";
 import type { WalWriter } from "../../../storage/wal/writer.ts";
 import type { DatabaseStream } from "../contract.ts";
 import { pagesUntilEnd } from "../snapshots/snapshot-pages.ts";
+import type { Booted } from "../start/booted.ts";
 import type { CurrentTables } from "../tables/current-tables.ts";
 
 /**
@@ -47,12 +49,19 @@ interface LogEnd {
 
 export class StoredFiles {
   readonly layout: Layout;
+  readonly outcomes: Pick<OutcomeWriter, "flush" | "pendingWrites">;
   readonly #platform: Platform;
   readonly #wal: WalWriter;
   readonly #currentTables: CurrentTables;
 
-  constructor(platform: Platform, layout: Layout, wal: WalWriter, currentTables: CurrentTables) {
+  constructor(
+    platform: Platform,
+    { layout, wal }: Pick<Booted, "layout" | "wal">,
+    outcomes: OutcomeWriter,
+    currentTables: CurrentTables,
+  ) {
     this.layout = layout;
+    this.outcomes = outcomes;
     this.#platform = platform;
     this.#wal = wal;
     this.#currentTables = currentTables;

@@ -16,6 +16,7 @@
 import { kibibytes, mebibytes } from "../../../base/units.ts";
 import type { Clock } from "../../../base/platform/clock.ts";
 import type { Disk, DiskFile } from "../../../base/platform/disk.ts";
+import { DiskError } from "../../../base/platform/disk-error.ts";
 import { joinPath } from "../../../base/platform/paths.ts";
 import { WalError } from "../errors.ts";
 import { EntryFields } from "../format/entry-fields.ts";
@@ -250,6 +251,12 @@ export class LogReader {
     if (file === undefined) return "purged";
     try {
       return await read(file);
+    } catch (error) {
+      // An open file outlasts its purge only on this machine, and not on a member that serves it.
+      const isGone =
+        error instanceof DiskError && error.code === "DISK_NOT_FOUND" && error.path === file.path;
+      if (isGone) return "purged";
+      throw error;
     } finally {
       await file.close();
     }

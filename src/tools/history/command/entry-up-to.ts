@@ -9,6 +9,7 @@ import { entryAt } from "../../../backup/archive/arrival-times.ts";
 import { listTimes } from "../../../backup/archive/layout.ts";
 import { shellPath } from "../../../base/display/shell-word.ts";
 import { fileTimes } from "../../../base/platform/node/file-times.ts";
+import type { ReadFileTimes } from "../../../readers/log/times/file-dates.ts";
 import { logOf } from "../../../readers/source/source-parts.ts";
 import type { Source } from "../../../readers/source/source.ts";
 import type { NodePlatform } from "../../../cli/command/command.ts";
@@ -39,13 +40,13 @@ export type EntryUse = "point in time" | "range start" | "range end";
  * the entries after it that may have been written by then, too. For a `range end`, the result is
  * the last of those uncertain entries instead.
  *
- * @param path a data directory or an archive
+ * @param path a data directory, an archive, or the URL of a member whose files are on the disk
  * @param walDir the directory of its log, or undefined if it has none
  * @param ms the time in milliseconds since 1970
  * @throws ArchiveError or HistoryError if the entry is not known closely enough
  */
 export async function entryUpTo(
-  platform: NodePlatform,
+  platform: NodePlatform & { readonly timesOf?: ReadFileTimes },
   path: string,
   walDir: string | undefined,
   ms: number,
@@ -59,7 +60,7 @@ export async function entryUpTo(
   // The entries up to `low` are certainly earlier, and the entries after `high` are later.
   const { HistoryError } = await import("../errors.ts");
   const { indexAtTime } = await import("../../../readers/log/times/index-at-time.ts");
-  const bounds = await indexAtTime({ ...platform, timesOf: fileTimes }, walDir, ms);
+  const bounds = await indexAtTime({ timesOf: fileTimes, ...platform }, walDir, ms);
   const { low, high, uncertainSince = 0 } = bounds;
   if (low === high && (low > 0 || use === "range start")) return low;
 

@@ -20,11 +20,11 @@ export const UNDO_ENTRY = {
   summary:
     "List the keys that requests deleted or overwrote, and restore them in a running cluster",
   examples: [
-    "walnut undo default.etcd --from=rev:880 --to=rev:957 --endpoints=127.0.0.1:2379",
+    "walnut undo --from=rev:880 --to=rev:957 --endpoints=127.0.0.1:2379",
     "walnut undo /var/lib/etcd --namespace=shop    # only lists what a deleted Kubernetes namespace had",
   ],
   arguments: {
-    "[dir]": `${orOwnBackup(SOURCE_HELP.any)} if there is one, or else ${OWN_CLUSTER} for the history of the running cluster`,
+    "[dir]": `${orOwnBackup(SOURCE_HELP.any)} if there is one, or else ${OWN_CLUSTER} for the running cluster`,
   },
   withoutSource: "backup or cluster",
   flags: {
@@ -57,7 +57,7 @@ export const UNDO_ENTRY = {
       parse: checkNamespace,
     },
     "--endpoints <urls>": endpointsFlag(
-      "put the old values back into this cluster; without this flag nothing is written",
+      "put the old values back into this cluster, which is also the default source; without this flag nothing is written",
     ),
     "--delete-created": "delete the keys that the requests created, too, except those with a lease",
     "--force": "overwrite keys that were changed again later, too",

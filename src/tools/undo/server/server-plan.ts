@@ -130,7 +130,7 @@ async function writeChanges(
   } catch (cause) {
     const isCompacted = cause instanceof RpcError && cause.text.endsWith("has been compacted");
     if (!isCompacted) throw cause;
-    const detail = `${server.name} has compacted revision ${revisions.first - 1}: in place of its URL, name a member's data directory or a backup`;
+    const detail = `${server.name} has compacted revision ${revisions.first - 1}`;
     throw new ReplayError("REPLAY_NOT_REACHED", detail, { cause });
   }
 }

@@ -414,7 +414,10 @@ export const ReadResponse: MessageFns<ReadResponse> = {
   },
 };
 
-/** Serves the files of a member's log to an administrator. While the member runs, these files only grow, until they are purged. */
+/**
+ * Serves the files of a member's log to an administrator. While the member runs, these files only grow, until they are purged.
+ * Each call has one response. They are declared as streams because they wait on purpose, and the usual alerts take a slow unary call for a fault.
+ */
 export type LogDefinition = typeof LogDefinition;
 export const LogDefinition = {
   name: "Log",
@@ -425,7 +428,7 @@ export const LogDefinition = {
       requestType: ListRequest as typeof ListRequest,
       requestStream: false,
       responseType: ListResponse as typeof ListResponse,
-      responseStream: false,
+      responseStream: true,
       options: {},
     },
     /** Fails with NOT_FOUND for a file that is purged or was never listed, and with ABORTED for another run. */
@@ -434,7 +437,7 @@ export const LogDefinition = {
       requestType: ReadRequest as typeof ReadRequest,
       requestStream: false,
       responseType: ReadResponse as typeof ReadResponse,
-      responseStream: false,
+      responseStream: true,
       options: {},
     },
   },

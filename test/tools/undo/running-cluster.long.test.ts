@@ -1,0 +1,119 @@
+/** `walnut undo` with a running cluster as its source. */
+import assert from "node:assert/strict";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test, { type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../src/base/test-support/until.ts";
+import { Etcd } from "../../../src/client/exports.ts";
+import { Walnut } from "../../../src/embedding/exports.ts";
+import { runWalnut } from "../../support/recovered.ts";
+
+const ROOT = "--user=root:top";
+
+/** Starts a member with small segments, and its log in a directory of its own. */
+async function startMember(t: TestContext): Promise<{ url: string; walDir: string; client: Etcd }> {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-undo-"));
+  const walDir = join(folder, "wal");
+  const member = { walDir, segmentBytes: 4096, snapshotBytes: 4096, catchUpEntries: 5 };
+  const server = await Walnut.start({
+    dataDir: join(folder, "data"),
+    listenClientUrls: "http://127.0.0.1:0",
+    member,
+    auth: { bcryptCost: 4 },
+    log: "error",
+  });
+  t.after(async () => {
+    await server.stop();
+    rmSync(folder, { recursive: true });
+  });
+  return { url: server.clientUrls[0]!, walDir, client: server.client };
+}
+
+async function must(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await runWalnut(...args);
+  assert.equal(code, 0, stdout + stderr);
+  return stdout;
+}
+
+async function enableAuth(url: string): Promise<void> {
+  for (const command of [
+    "user add root:top",
+    "user grant-role root root",
+    "user add ann:pass",
+    "role add editor",
+    "role grant-permission editor --prefix=true readwrite app/",
+    "user grant-role ann editor",
+    "auth enable",
+  ]) {
+    await must(...command.split(" "), `--endpoints=${url}`);
+  }
+}
+
+test("root undoes a deletion by its time, behind a compaction and after a purge", async (t) => {
+  const { url, walDir, client } = await startMember(t);
+  await until(async () => {
+    await client.put("filler", "x".repeat(3000));
+    return !readdirSync(walDir).some((name) => name.startsWith("0000000000000000-"));
+  }, "a purge");
+  await enableAuth(url);
+  await using root = new Etcd(url, { user: "root", password: "top" });
+  await using ann = new Etcd(url, { user: "ann", password: "pass" });
+  // Without its beginning, a log needs some requests to show that its times are exact.
+  for (let count = 0; count < 20; count++) {
+    await root.put("other", "");
+    await sleep(5);
+  }
+  await root.put("app/color", "green");
+  await root.put("app/size", "3");
+  await sleep(50);
+  const from = `--from=${new Date().toISOString()}`;
+  await sleep(50);
+  await ann.delete("app/color");
+  const { revision } = await root.put("app/size", "4");
+  await must("compact", String(revision), "--physical", `--endpoints=${url}`, ROOT);
+
+  const denied = await runWalnut("undo", url, from, "--to=end", "--user=ann:pass");
+  assert.match(denied.stderr, /LOG_DENIED.*only a user with the role root/);
+  const byRevision = [`--revision=${revision - 1}`, "--prefix=app/", "--user=ann:pass"];
+  const compacted = await runWalnut("undo", url, ...byRevision);
+  assert.match(compacted.stderr, /has compacted revision.*log was not read.*role root/);
+
+  const written = await must(
+    "undo",
+    from,
+    "--to=end",
+    "--only-deletes",
+    `--endpoints=${url}`,
+    ROOT,
+  );
+  assert.match(written, /^1 key restored/m);
+  assert.deepEqual([await root.get("app/color"), await root.get("app/size")], ["green", "4"]);
+});
+
+test("a user without the role root still undoes a revision of its own keys", async (t) => {
+  const { url } = await startMember(t);
+  await enableAuth(url);
+  await using ann = new Etcd(url, { user: "ann", password: "pass" });
+  await ann.put("app/color", "green");
+  const { revision } = await ann.put("app/color", "red");
+
+  const flags = [`--revision=${revision}`, "--prefix=app/", "--user=ann:pass"];
+  await must("undo", ...flags, `--endpoints=${url}`);
+  assert.equal(await ann.get("app/color"), "green");
+});
+
+test("without the log, Kubernetes' objects come back in their order, and an index is rejected", async (t) => {
+  const { url, client } = await startMember(t);
+  const keys = ["/registry/namespaces/shop", "/registry/pods/shop/web"];
+  for (const key of keys) await client.put(key, "old");
+  await must("del", "--prefix", "/registry/", `--endpoints=${url}`);
+
+  const byIndex = await runWalnut("undo", url, "--index=6");
+  assert.match(byIndex.stderr, /LOG_DENIED.*enable authentication.*--client-cert-auth/);
+
+  await must("undo", "--revision=4", `--endpoints=${url}`);
+  const [namespace, pod] = await Promise.all(keys.map((key) => client.entry(key)));
+  assert.ok(pod!.modRevision < namespace!.modRevision);
+});

@@ -60,7 +60,7 @@ function isNamedBy({ unit, ranges }: Exceptions, request: HistoryPosition): bool
 }
 
 /** Whether one of the sorted ranges contains the number. */
-function isWithin(ranges: readonly ExceptedRange[], number: number): boolean {
+export function isWithin(ranges: readonly ExceptedRange[], number: number): boolean {
   let low = 0;
   let high = ranges.length;
   while (low < high) {

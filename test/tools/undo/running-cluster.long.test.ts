@@ -117,3 +117,49 @@ test("without the log, Kubernetes' objects come back in their order, and an inde
   const [namespace, pod] = await Promise.all(keys.map((key) => client.entry(key)));
   assert.ok(pod!.modRevision < namespace!.modRevision);
 });
+
+test("only one user's requests are undone, from the cluster and from its directory", async (t) => {
+  const { url, walDir } = await startMember(t);
+  await enableAuth(url);
+  await using root = new Etcd(url, { user: "root", password: "top" });
+  await using ann = new Etcd(url, { user: "ann", password: "pass" });
+  for (const key of ["a", "b", "c", "d"]) await root.put(`app/${key}`, "old");
+  await ann.put("app/a", "ann's");
+  await root.put("app/b", "root's");
+  for (const key of ["b", "c"]) await ann.delete(`app/${key}`);
+  await root.put("app/c", "root's");
+  await root.delete("app/d");
+
+  const range = ["--from=rev:6", "--to=end"];
+  const directory = [join(walDir, "..", "data"), `--wal-dir=${walDir}`];
+  const plan = await must("undo", ...directory, ...range, "--only-user=ann", "--only-deletes");
+  assert.deepEqual(
+    plan
+      .match(/^\w+ +app\/\w/gm)
+      ?.join()
+      .replaceAll(/ +/g, " "),
+    "deleted app/b,deleted app/c",
+  );
+  assert.match(plan, / --only-user ann --only-deletes /);
+
+  const cluster = ["undo", `--endpoints=${url}`, ROOT, ...range];
+  const misspelt = await runWalnut(...cluster, "--only-user=anne");
+  assert.deepEqual([misspelt.code, misspelt.stdout], [1, ""]);
+  assert.match(misspelt.stderr, /the log has no request of the user "anne"/);
+
+  const written = await runWalnut(...cluster, "--only-user=ann");
+  assert.match(written.stdout, /^2 keys restored, 1 skipped/m, written.stderr);
+  const values = await Promise.all(["a", "b", "c", "d"].map((key) => root.get(`app/${key}`)));
+  assert.deepEqual(values, ["old", "root's", "root's", undefined]);
+});
+
+test("without the log, a key that was created and deleted again later stays deleted", async (t) => {
+  const { url, client } = await startMember(t);
+  for (const value of ["first", "second"]) {
+    await client.put("app/a", value);
+    await client.delete("app/a");
+  }
+  const { code, stdout } = await runWalnut("undo", `--endpoints=${url}`, "--revision=3");
+  assert.match(stdout, /^0 keys restored, 1 skipped/m);
+  assert.deepEqual([code, await client.get("app/a")], [1, undefined]);
+});

@@ -28,9 +28,6 @@ import { serviceNotes } from "./service-notes.ts";
  */
 const STAGE_PAUSE_MS = 2_000;
 
-/** How long a server may send nothing while its history is being read. */
-const SILENCE_MS_MAX = 30_000;
-
 /**
  * Lists or writes the plan. Returns false if a key was skipped, or may be missing from the plan.
  *
@@ -103,7 +100,7 @@ async function maybeDeletedSinceBackup(
   const deletions: LaterDeletions =
     newestRevision === undefined
       ? { kind: "unknown", reason: "its last revision is not known" }
-      : await deletedSince(client, newestRevision, SILENCE_MS_MAX);
+      : await deletedSince(client, newestRevision);
   if (deletions.kind === "known") return deletions.keys;
   note(
     `the changes after the end of the backup cannot be read, because ${deletions.reason}. No newer value is overwritten, but a key that was created and deleted again since then comes back`,

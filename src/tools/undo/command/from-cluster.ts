@@ -120,7 +120,11 @@ async function undoFromLog(cluster: Connected, log: RemoteLog): Promise<boolean>
     entryUpTo(platform, memberUrl, walDir, ms, use),
   );
   const base = flags.base === undefined ? {} : { base: resolve(flags.base) };
-  return undoFromFiles(platform, { walDir, snapDir, ...base }, jobOf(cluster, points));
+  return undoFromFiles(
+    platform,
+    { walDir, snapDir, ...base, log: log.source },
+    jobOf(cluster, points),
+  );
 }
 
 /** @param reason why the log is not read */
@@ -164,7 +168,7 @@ async function undoFromSnapshot(
   const base = `the snapshot of ${url}`;
   const disk = diskWithFile(platform.disk, base, snapshot);
   try {
-    const sources = { walDir: undefined, snapDir: undefined, base };
+    const sources = { walDir: undefined, snapDir: undefined, base, log: undefined };
     return await undoFromFiles({ ...platform, disk }, sources, job);
   } finally {
     await snapshot.close();

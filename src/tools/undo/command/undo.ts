@@ -12,6 +12,8 @@
  * missing, or if the command has failed, and otherwise 0.
  */
 import { resolve } from "node:path";
+import { logSourceOf } from "../../../readers/log/log-source.ts";
+import { maybeLogOf } from "../../../readers/source/source-parts.ts";
 import { clusterIdOf } from "../find-plan.ts";
 import { OWN_CLUSTER } from "../../../config/cluster-dir/layout.ts";
 import type { NodePlatform, OwnContext } from "../../../cli/command/command.ts";
@@ -22,7 +24,7 @@ import { entryUpTo } from "../../history/command/entry-up-to.ts";
 import type { LocalSource } from "../../../cli/sources/fetched-backup.ts";
 import { replaySources, withCurrentLog } from "../../../cli/sources/local-source.ts";
 import { withoutSyncs } from "../../../cli/sources/scratch.ts";
-import { sourceOrClusterAt } from "../../../cli/sources/source.ts";
+import { maybeSourceAt, sourceOrClusterAt } from "../../../cli/sources/source.ts";
 import { undoFromCluster } from "./from-cluster.ts";
 import { undoFromFiles } from "./from-files.ts";
 import { maybeSinglePoint, pointsOf } from "./points.ts";
@@ -77,7 +79,10 @@ async function undoFromLocalSource(
   flags: UndoFlags,
   selection: Selection,
 ): Promise<boolean> {
-  const sources = await replaySources(platform.disk, source, flags);
+  const { disk } = platform;
+  const foundLog = await maybeLogOf(disk, source, await maybeSourceAt(disk, flags.walDir));
+  const log = foundLog === undefined ? undefined : await logSourceOf(disk, foundLog);
+  const sources = { ...(await replaySources(disk, source, flags)), log };
   const { walDir } = sources;
   const path = source.kind === "archive" ? source.directory : resolve(source.given);
   const request: UndoRequest = {

@@ -1,9 +1,10 @@
 /**
- * Finds the keys that a running cluster has deleted since the end of a backup.
+ * Finds the keys that a running cluster has deleted since some revision.
  *
- * A backup does not show the changes after its end, so `walnut undo` relies on reading each key
- * from the cluster. But a key that was created and deleted again in that time looks untouched to a
- * read, and `undo` would bring it back. Only the cluster's history shows such a deletion.
+ * A backup does not show the changes after its end, and neither does a plan that compares two
+ * revisions (`server-plan.ts`). So `walnut undo` relies on reading each key from the cluster. But a
+ * key that was created and deleted again in that time looks untouched to a read, and `undo` would
+ * bring it back. Only the cluster's history shows such a deletion.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { clearTimeout, setTimeout } from "../../../base/platform/node/real-time.ts";
@@ -13,6 +14,7 @@ import type { Client } from "../../../client/client.ts";
 import { RpcError } from "../../../client/errors.ts";
 import { Watch } from "../../../client/watches/watch.ts";
 
+const SILENCE_MS_MAX = 30_000;
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 export type LaterDeletions =
@@ -24,13 +26,12 @@ export type LaterDeletions =
 /**
  * Returns the keys that were deleted after a revision.
  *
- * @param revision the last revision of the backup
  * @param silenceMsMax how long the server may send nothing before the result counts as unknown
  */
 export async function deletedSince(
   client: Client,
   revision: number,
-  silenceMsMax: number,
+  silenceMsMax = SILENCE_MS_MAX,
 ): Promise<LaterDeletions> {
   try {
     const request = RangeRequest.create({ key: ALL_KEYS.key, countOnly: true });

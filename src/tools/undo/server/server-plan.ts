@@ -16,6 +16,7 @@
  *     4      the length of the key-value after them, likewise
  *     rest   those two key-values, as protobuf
  */
+import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { Client } from "../../../client/client.ts";
 import { RpcError } from "../../../client/errors.ts";
@@ -29,6 +30,7 @@ import { Spool, type TemporaryDirectory } from "../../import/spool.ts";
 import type { KeyAndValue } from "../../../readers/key-files/key-value.ts";
 import type { UndoPlan } from "../plan.ts";
 import type { KeyChange, KeyState, Points, Steps } from "../key-history.ts";
+import { deletedSince } from "./later-deletions.ts";
 
 const BEFORE_LENGTH_OFFSET = 8;
 const AFTER_LENGTH_OFFSET = 12;
@@ -73,6 +75,10 @@ export async function visitServerPlan(
   const spool = new Spool(temporary);
   try {
     await writeChanges(spool, server, keys, revisions);
+    // A user who may read only some keys cannot watch all, and does without this check.
+    const deletions = await deletedSince(client, revisions.last);
+    const deletedLater = deletions.kind === "known" ? deletions.keys : new Set<string>();
+    const changes = (): Generator<KeyChange> => readChanges(spool, revisions, deletedLater);
     await visit({
       from: { index: undefined, revision: revisions.first },
       to: { index: undefined, revision: revisions.last },
@@ -85,8 +91,8 @@ export async function visitServerPlan(
       isCreation: ({ createRevision }) => createRevision >= revisions.first,
       // The spool does not have the current values, so the check of the history gets none.
       newestStateOf: () => "unknown",
-      stages: () => [readChanges(spool, revisions)],
-      outlines: () => readChanges(spool, revisions),
+      stages: () => [changes()],
+      outlines: changes,
     });
   } finally {
     await spool.close();
@@ -168,8 +174,16 @@ function encodeKeyValue(keyValue: KeyValue | undefined): Uint8Array {
   return keyValue === undefined ? NO_BYTES : KeyValue.encode(keyValue).finish();
 }
 
-/** Yields the change of each record in the spool. */
-function* readChanges(spool: Spool, revisions: Steps): Generator<KeyChange> {
+/**
+ * Yields the change of each record in the spool.
+ *
+ * @param deletedLater the keys that were deleted after the revisions
+ */
+function* readChanges(
+  spool: Spool,
+  revisions: Steps,
+  deletedLater: ReadonlySet<string>,
+): Generator<KeyChange> {
   let offset = 0;
   const readNext = (length: number): Buffer => {
     const bytes = spool.read(offset, length);
@@ -184,12 +198,14 @@ function* readChanges(spool: Spool, revisions: Steps): Generator<KeyChange> {
     const currentRevision = header.readDoubleLE(0);
     const before = readKeyValue(header.readUInt32LE(BEFORE_LENGTH_OFFSET));
     const after = readKeyValue(header.readUInt32LE(AFTER_LENGTH_OFFSET));
+    const { key } = (before ?? after)!;
+    const hasNewRevision = currentRevision !== (after?.modRevision ?? 0);
     yield {
-      key: (before ?? after)!.key,
+      key,
       before: stateOf(before),
       after: stateOf(after),
       steps: revisions,
-      isChangedLater: currentRevision !== (after?.modRevision ?? 0),
+      isChangedLater: hasNewRevision || deletedLater.has(latin1FromBytes(key)),
       newestRevision: currentRevision === 0 ? undefined : currentRevision,
     };
   }

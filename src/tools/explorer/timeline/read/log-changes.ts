@@ -169,6 +169,11 @@ export class ChangeReceiver implements EntryReceiver {
   }
 }
 
+/** Whether the Timeline uses an entry's outcome. No other entry is worth a replay. */
+export function needsOutcome({ parts }: LogEntry): boolean {
+  return parts !== undefined && DECODED_KINDS.has(parts.kind);
+}
+
 /** Decodes a request of `DECODED_KINDS`, and returns undefined for any other entry. */
 function maybeKeyRequestOf({ parts, data }: LogEntry): Partial<InternalRaftRequest> | undefined {
   if (parts === undefined || !DECODED_KINDS.has(parts.kind)) return undefined;

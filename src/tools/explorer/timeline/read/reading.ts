@@ -25,7 +25,7 @@ import type { ChangeTable } from "./change-table.ts";
 import { ChangeTables } from "./change-tables.ts";
 import type { MassDeletion } from "./deletions/deletion.ts";
 import { MassDeletionFinder } from "./deletions/mass-deletion-finder.ts";
-import { ChangeReceiver, LogFacts } from "./log-changes.ts";
+import { ChangeReceiver, LogFacts, needsOutcome } from "./log-changes.ts";
 import { readNewestRevisions } from "./newest-revisions.ts";
 import { SlicedRead } from "./sliced-read.ts";
 import { oldestRevision, readRevisions, RevisionCollector } from "./stored-revisions.ts";
@@ -146,6 +146,7 @@ export class Reading {
       log,
       {
         scratch: join(this.source.scratchDirectory, `outcomes-${randomUUID()}`),
+        needsOutcome,
         onProgress: (done, total) => this.slices.pause("Working out the outcomes", done, total),
       },
       new ChangeReceiver(this.tables, this.log, this.slices),

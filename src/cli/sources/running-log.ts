@@ -50,9 +50,7 @@ export async function usingLog<Value>(
   work: (log: RemoteLog) => Promise<Value>,
 ): Promise<Value> {
   if (!log.isCurrent) {
-    note(
-      `${log.endpoint} cannot reach a majority of its cluster, so it may lack the newest requests`,
-    );
+    note(`${log.endpoint} has no quorum or is a learner, so it may lack the newest requests`);
   }
   try {
     const value = await work(log);

@@ -6,6 +6,8 @@
  * choice is the member whose log begins first, among those that prove to be current.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import type { Member } from "../../base/proto/generated/etcdserverpb/cluster.ts";
+import type { Client } from "../../client/client.ts";
 import { isMemberFault } from "../../client/errors.ts";
 import { SegmentFollower } from "../../storage/wal/follow/segment-follower.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
@@ -69,19 +71,30 @@ async function probe(endpoint: Endpoint, options: MemberDiskOptions): Promise<Ca
   const connection = await MemberConnection.open(endpoint);
 
   // A linearizable read returns once the member has applied all that the cluster has committed.
-  const currentList = await client.memberList(true).catch((error: unknown) => {
-    if (isMemberFault(error)) return undefined;
-    throw error;
-  });
-  const members = currentList?.members ?? [];
+  const currentMembers = await maybeMembersOf(client, true);
+  const members = currentMembers ?? (await maybeMembersOf(client, false)) ?? [];
   await connection.refresh();
 
   return {
     connection,
-    isCurrent: currentList !== undefined,
+    isCurrent: currentMembers !== undefined,
     members: members.map(({ ID, name }) => ({ id: BigInt.asUintN(64, ID), name })),
     firstIndex: await firstIndexOf(new MemberDisk(connection, { ...options, keepsCopies: false })),
   };
+}
+
+/** Returns undefined if the member cannot serve the read, as without a quorum or as a learner. */
+async function maybeMembersOf(
+  client: Client,
+  isLinearizable: boolean,
+): Promise<readonly Member[] | undefined> {
+  try {
+    const { members } = await client.memberList(isLinearizable);
+    return members;
+  } catch (error) {
+    if (isMemberFault(error)) return undefined;
+    throw error;
+  }
 }
 
 /** The name of a log's very first segment does not show that the member began with a snapshot. */

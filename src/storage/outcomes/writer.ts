@@ -9,7 +9,7 @@
  * needs the entries of two segments. One also begins wherever the entries do not continue the
  * record: after a start, a snapshot from the leader, or a failure.
  */
-import type { Clock, Timer } from "../../base/platform/clock.ts";
+import type { Timer } from "../../base/platform/clock.ts";
 import type { Entry } from "../../base/proto/raft.ts";
 import { mebibytes } from "../../base/units.ts";
 import type { WalWriter } from "../wal/writer.ts";
@@ -17,8 +17,12 @@ import { FileWriter, type FileWriterDependencies, type RecordPaths } from "./fil
 import { BlockEncoder } from "./format.ts";
 import type { Outcome } from "./outcome.ts";
 
-/** An outcome is written after this time at the latest, since followers of the log wait for it. */
-export const WRITE_DELAY_MS = 50;
+/**
+ * An outcome is written after this time at the latest, since followers of the log wait for it. A
+ * timer with this interval fires together with the member's tick, and so needs no wake-up of its
+ * own.
+ */
+export const WRITE_DELAY_MS = 100;
 /** A file ends with the block that takes it past this size, because a reader reads it whole. */
 const FILE_BYTES_MAX = mebibytes(1);
 
@@ -27,7 +31,7 @@ export interface OutcomeWriterDependencies extends FileWriterDependencies {
 }
 
 export class OutcomeWriter {
-  readonly #clock: Clock;
+  readonly #timer: Timer;
   readonly #wal: Pick<WalWriter, "beginsSegment">;
   readonly #files: FileWriter;
 
@@ -39,11 +43,10 @@ export class OutcomeWriter {
   /** The index and the revision with which an entry continues the record. */
   #nextIndex = 0;
   #revision = 0;
-  /** Runs while the block has outcomes that were not passed on. */
-  #timer: Timer | undefined;
+  #hasUnwrittenOutcomes = false;
 
   constructor(dependencies: OutcomeWriterDependencies, paths: RecordPaths) {
-    this.#clock = dependencies.clock;
+    this.#timer = dependencies.clock.every(WRITE_DELAY_MS, () => this.flush());
     this.#wal = dependencies.wal;
     this.#files = new FileWriter(dependencies, paths, () => {
       this.#block = undefined;
@@ -72,7 +75,7 @@ export class OutcomeWriter {
     block.add(entry, outcome);
     this.#nextIndex = index + 1;
     this.#revision = outcome.revision;
-    this.#timer ??= this.#clock.after(WRITE_DELAY_MS, () => this.flush());
+    this.#hasUnwrittenOutcomes = true;
   }
 
   /**
@@ -80,10 +83,8 @@ export class OutcomeWriter {
    * committed entries again, so their outcomes would be missing after a kill.
    */
   flush(): void {
-    if (this.#timer === undefined) return;
-    this.#timer.cancel();
-    this.#timer = undefined;
-    if (this.#block === undefined) return;
+    if (!this.#hasUnwrittenOutcomes || this.#block === undefined) return;
+    this.#hasUnwrittenOutcomes = false;
     this.#files.write(this.#fileIndex, this.#blockOffset, this.#block.encode());
   }
 
@@ -99,6 +100,7 @@ export class OutcomeWriter {
 
   /** Writes the remaining outcomes, and waits a short time for that. It never rejects. */
   close(): Promise<void> {
+    this.#timer.cancel();
     this.flush();
     return this.#files.close();
   }

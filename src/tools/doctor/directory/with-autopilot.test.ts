@@ -169,7 +169,7 @@ test("a running member replaces its damaged log, which is kept", async () => {
   await piloted.servesAfter("stop", "fix");
   const [, aside] = await disk.list(DATA_DIR);
   assert.deepEqual(await namesIn(disk, `${DATA_DIR}/${aside!.name}`), ["wal"]);
-  assert.deepEqual(await namesIn(disk, `${DATA_DIR}/member`), ["snap", "wal"]);
+  assert.deepEqual(await namesIn(disk, `${DATA_DIR}/member`), ["outcomes", "snap", "wal"]);
 });
 
 test("a running member rebuilds a db that was deleted; if the log is purged, it goes on and asks", async () => {

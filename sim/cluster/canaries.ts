@@ -686,7 +686,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/leases/lease-consensus.ts",
-        'await loggedRequests.request({ leaseRevoke: { ID } }, caller, "this leader");',
+        'await loggedRequests.request({ ID: 1n, leaseRevoke: { ID } }, caller, "this leader");',
         "currentTables.tables.leases.revoke(ID, currentTables.tables.store);",
       ),
     ],

@@ -371,7 +371,11 @@ test("a watcher that catches up waits for many previous pairs at once", async ()
 test("a health check and a write do not wait behind a crowd of gets, although the crowd wants their pages, too", async () => {
   const { cluster, member, during, pass, now } = await coldCluster();
   await pass(4_000);
-  for (const machine of cluster.machines) machine.readsHangUntil = now() + 100;
+  for (const machine of cluster.machines) {
+    machine.readsHangUntil = now() + 100;
+    // A read that is slow by chance would be overtaken, whatever its place in the queue.
+    machine.diskHabits = { ...machine.diskHabits, waitOneIn: 0 };
+  }
   let served = 0;
   const crowd = numbers(0, KEYS).map((at) =>
     get(member, keyOf(KEYS - 1 - at)).finally(() => served++),

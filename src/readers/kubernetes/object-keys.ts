@@ -4,6 +4,7 @@
  * deletion. The key is `/registry/RESOURCE/NAMESPACE/NAME`. An object without a namespace lacks
  * that part, and a custom resource has its group before the resource.
  */
+import { latin1FromBytes } from "../../base/binary/text.ts";
 import { knownKinds } from "./schema.ts";
 
 /** An object as people name it, such as the kind `Pod` and the name `shop/web-1`. */
@@ -63,4 +64,33 @@ function maybeCustomKind(resource: string): string | undefined {
 /** Returns the resource of a kind, such as `networkpolicies` for `NetworkPolicy`. */
 function pluralOf(kind: string): string {
   return `${kind.toLowerCase().replace(/s$/, "se").replace(/y$/, "ie")}s`;
+}
+
+/** The parts of a key such as `/registry/pods/shop/web-1` or `/registry/example.com/widgets/shop/a`. */
+export interface ObjectKey {
+  /** The key prefix of the API server, with both slashes. */
+  readonly root: string;
+  /** For example `pods`, `example.com/widgets` or `services/specs`. */
+  readonly resource: string;
+  /** Undefined for a cluster-wide object. */
+  readonly namespace: string | undefined;
+  readonly name: string;
+}
+
+/**
+ * Matches `/ROOT/[GROUP/]RESOURCE/[NAMESPACE/]NAME`. The name of an API group has a dot, and the
+ * name of a resource has none. `services/` is treated like a group.
+ */
+const KEY_PARTS = /^(\/[^/]+\/)((?:[^/]*\.[^/]*\/|services\/)?[^/]+)\/(?:([^/]+)\/)?([^/]+)$/;
+
+/** Splits the key of an object into its parts. Returns undefined for a key of another form. */
+export function objectKeyOf(key: Uint8Array): ObjectKey | undefined {
+  const match = KEY_PARTS.exec(latin1FromBytes(key));
+  if (match === null) return undefined;
+  return { root: match[1]!, resource: match[2]!, namespace: match[3], name: match[4]! };
+}
+
+/** Whether a key is that of the Namespace object with this name. */
+export function isNamespaceKey(object: ObjectKey, name: string): boolean {
+  return object.resource === "namespaces" && object.namespace === undefined && object.name === name;
 }

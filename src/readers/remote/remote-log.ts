@@ -9,10 +9,12 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Client } from "../../client/client.ts";
+import { isMemberFault } from "../../client/errors.ts";
 import { oneFileDisk } from "../database/one-file-disk.ts";
 import type { LogSource } from "../log/log-source.ts";
 import type { ReadFileTimes } from "../log/times/file-dates.ts";
 import { type Candidate, chooseMember } from "./choose-member.ts";
+import { RemoteLogError } from "./errors.ts";
 import { type Endpoint, listFiles, type MemberConnection } from "./member-connection.ts";
 import { MemberDisk, type MemberDiskOptions } from "./member-disk.ts";
 
@@ -36,13 +38,15 @@ export class RemoteLog {
 
   readonly #connection: MemberConnection;
   readonly #endpoints: readonly Endpoint[];
+  readonly #options: RemoteLogOptions;
   #refreshedAt = 0;
   /** The highest index that another member has reported as applied. */
   #othersAppliedIndex = 0;
 
-  private constructor(chosen: Candidate, endpoints: Endpoint[], options: MemberDiskOptions) {
+  private constructor(chosen: Candidate, endpoints: Endpoint[], options: RemoteLogOptions) {
     this.#connection = chosen.connection;
     this.#endpoints = endpoints;
+    this.#options = options;
     this.isCurrent = chosen.isCurrent;
     this.disk = new MemberDisk(chosen.connection, options);
     const { walDir, snapDir, outcomesDir, dbPath } = this.disk.layout;
@@ -104,6 +108,23 @@ export class RemoteLog {
   async refresh(awaitedIndex = 0): Promise<void> {
     await this.#connection.refresh(awaitedIndex);
     await this.disk.dropPurgedCopies();
+  }
+
+  /** Calls `read` with the log of each other member of this cluster that serves it. */
+  async readOthers(read: (log: RemoteLog) => Promise<void>): Promise<void> {
+    for (const { url } of this.#endpoints) {
+      if (url === this.endpoint) continue;
+      let other: RemoteLog | undefined;
+      try {
+        other = await RemoteLog.open([url], { ...this.#options, keepsCopies: false });
+        if (other.clusterId === this.clusterId) await read(other);
+      } catch (error) {
+        // The caller does without a member that fails.
+        if (!(error instanceof RemoteLogError) && !isMemberFault(error)) throw error;
+      } finally {
+        await other?.close();
+      }
+    }
   }
 
   async close(): Promise<void> {

@@ -196,6 +196,24 @@ export class OutcomeReader {
   }
 }
 
+/**
+ * Returns how each file of the record begins, in ascending order. Nothing here is checked against a
+ * log, so it can only tell a search where to start.
+ */
+export async function readFileStarts(
+  disk: Disk,
+  directory: string,
+): Promise<Pick<Block, "firstIndex" | "revisionBefore">[]> {
+  const starts: Pick<Block, "firstIndex" | "revisionBefore">[] = [];
+  for (const fileIndex of await unlessUnreadable(listRecordFiles(disk, directory), [])) {
+    const reading = readRest(disk, recordPathOf(directory, fileIndex), 0);
+    const [block] = decodeBlocks(await unlessUnreadable(reading, EMPTY_BYTES));
+    if (block === undefined) continue;
+    starts.push({ firstIndex: block.firstIndex, revisionBefore: block.revisionBefore });
+  }
+  return starts;
+}
+
 function endIndexOf({ firstIndex, entryCount }: Block): number {
   return firstIndex + entryCount;
 }

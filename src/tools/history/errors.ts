@@ -5,15 +5,10 @@
 import { CodedError } from "../../base/errors.ts";
 
 /**
- * - `HISTORY_REVISIONS_UNKNOWN`: the log cannot be replayed, usually because it begins after entry 1.
- *   So the revisions of its entries cannot be counted.
  * - `HISTORY_REVISION_NOT_FOUND`: no entry is known to have made the wanted revision.
  * - `HISTORY_TIME_NOT_FOUND`: no entry is known to be the last entry up to the wanted time.
  */
-export type HistoryErrorCode =
-  | "HISTORY_REVISIONS_UNKNOWN"
-  | "HISTORY_REVISION_NOT_FOUND"
-  | "HISTORY_TIME_NOT_FOUND";
+export type HistoryErrorCode = "HISTORY_REVISION_NOT_FOUND" | "HISTORY_TIME_NOT_FOUND";
 
 export class HistoryError extends CodedError<HistoryErrorCode> {
   override readonly name = "HistoryError";

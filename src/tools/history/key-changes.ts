@@ -135,10 +135,10 @@ export class KeyChanges {
     this.#laterLeases = new Set();
   }
 
-  #maybeDecode({ parts, data }: LogEntry): InternalRaftRequest | undefined {
-    if (parts === undefined || !this.#filter.mayMatch(parts, data)) return undefined;
+  #maybeDecode(entry: LogEntry): InternalRaftRequest | undefined {
+    if (!this.#filter.mayMatch(entry)) return undefined;
     // A decoded request has views of its data, which must not keep the reader's buffer alive.
-    return maybeRequestIn(new Uint8Array(data));
+    return maybeRequestIn(new Uint8Array(entry.data));
   }
 
   #maybeChange(request: InternalRaftRequest, outcome: Statements): Change | undefined {

@@ -17,7 +17,7 @@ import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
 import { historyLines } from "./history-lines.ts";
 import { readKeyHistory } from "./key-history.ts";
 import type { KeyVersion } from "./key-version.ts";
-import { UTC } from "./test-support/read-log.ts";
+import { UTC } from "../../readers/log/test-support/utc.ts";
 import { describeChanges } from "./value-changes.ts";
 
 const WAL = `${DATA_DIR}/member/wal`;

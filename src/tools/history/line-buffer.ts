@@ -1,8 +1,6 @@
 /**
- * Collects the output lines of `walnut log` as bytes in one buffer. Each line belongs to a log
- * entry, and can be withdrawn until it is taken for output, since a new leader may replace that
- * entry. A log has millions of lines, so they are encoded in place instead of being joined as
- * strings.
+ * Collects the output lines of `walnut log` as bytes in one buffer. A log has millions of lines, so
+ * they are encoded in place instead of being joined as strings.
  */
 import { utf8FromText } from "../../base/binary/text.ts";
 import { quote, TEXT_BYTES_MAX } from "../../readers/log/describe-request.ts";
@@ -19,43 +17,11 @@ export class LineBuffer {
   #bytes = new Uint8Array(INITIAL_BYTES);
   /** The number of bytes in use. */
   #length = 0;
-  /** For each waiting line, the index of its entry and the offset of its first byte. */
-  #indexes: number[] = [];
-  #starts: number[] = [];
 
-  get lineCount(): number {
-    return this.#indexes.length;
-  }
-
-  /** Begins the line of an entry. The caller then adds the text, including the line feed. */
-  begin(index: number): void {
-    this.#indexes.push(index);
-    this.#starts.push(this.#length);
-  }
-
-  /** Removes the lines of the entries from `index` on, and returns how many there were. */
-  withdraw(index: number): number {
-    let count = 0;
-    while (this.#indexes.length > 0 && this.#indexes.at(-1)! >= index) {
-      this.#indexes.pop();
-      this.#length = this.#starts.pop()!;
-      count++;
-    }
-    return count;
-  }
-
-  /** Removes and returns the lines of the entries up to `index`. */
-  take(index: number): Uint8Array {
-    const firstKeptLine = this.#indexes.findIndex((lineIndex) => lineIndex > index);
-    const takenCount = firstKeptLine < 0 ? this.#indexes.length : firstKeptLine;
-    const end = this.#starts[takenCount] ?? this.#length;
-    const taken = this.#bytes.slice(0, end);
-
-    // Move the remaining lines to the front.
-    this.#bytes.copyWithin(0, end, this.#length);
-    this.#length -= end;
-    this.#indexes = this.#indexes.slice(takenCount);
-    this.#starts = this.#starts.slice(takenCount).map((start) => start - end);
+  /** Removes and returns all that was added. */
+  take(): Uint8Array {
+    const taken = this.#bytes.slice(0, this.#length);
+    this.#length = 0;
     return taken;
   }
 

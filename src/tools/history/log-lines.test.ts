@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { SimDisk } from "../../../sim/disk.ts";
+import { textFromUtf8 } from "../../base/binary/text.ts";
 import { encodePutEntry } from "../../base/proto/fast/put.ts";
 import { EntryType, type Entry } from "../../base/proto/raft.ts";
 import { requestIdOf } from "../../base/proto/request-id.ts";
@@ -14,12 +15,17 @@ import {
   timePassesUntil,
   txnRequest,
   machineOf,
+  type RunningMember,
 } from "../../server/member/test-support/fixture.ts";
+import { compare, op } from "../../storage/mvcc/test-support/requests.ts";
+import { LogBuilder } from "../../storage/wal/test-support/log-builder.ts";
 import { parseSegmentName } from "../../storage/wal/segment-names.ts";
-import { WAL_DIRECTORY, WalFixture } from "../../storage/wal/test-support/fixture.ts";
+import { state, WAL_DIRECTORY, WalFixture } from "../../storage/wal/test-support/fixture.ts";
 import { indexAtTime } from "../../readers/log/times/index-at-time.ts";
-import { sourceOf } from "../../readers/log/log-source.ts";
-import { readLog, UTC } from "./test-support/read-log.ts";
+import { type LogSource, sourceOf } from "../../readers/log/log-source.ts";
+import { UTC } from "../../readers/log/test-support/utc.ts";
+import { LogPrinter, type OpenedLog } from "./log-lines.ts";
+import { readLog } from "./test-support/read-log.ts";
 
 const WAL = `${DATA_DIR}/member/wal`;
 
@@ -41,7 +47,7 @@ test("entries of Walnut have the time of their request, also after a restart", a
   const { lines, notes, damaged } = await readLog(machine, WAL);
   const puts = lines.filter((line) => line.includes("put "));
   assert.deepEqual(
-    puts.map((line) => line.replace(/^\d+  (.*?)  \S+  -  /, "$1  ")),
+    puts.map((line) => line.replace(/^\d+  \d+  (.*?)  \S+  -  /, "$1  ")),
     expected.slice(-puts.length),
   );
   assert.ok(puts.length > 12, `${puts.length} puts are left in the log`);
@@ -112,13 +118,17 @@ test("filters show each request that can change a key, in transactions and range
   const ofA = [
     `put "app/a" "1" lease=${lease}`,
     'txn if true then [txn if true then [put "app/a" "1"] else [put "app/c" "1"]] else []',
-    'delete ["app/", "app0")',
-    `revoke lease ${lease} and delete its keys`,
+    'delete ["app/", "app0")  [2 keys deleted]',
+    `revoke lease ${lease} and delete its keys  [0 keys deleted]`,
   ];
   assert.deepEqual(await kinds({ key: "app/a" }), ofA);
-  assert.deepEqual(await kinds({ key: "app/c" }), [ofA[1], ofA[2], 'delete ["app/b", "app/z")']);
+  assert.deepEqual(await kinds({ key: "app/c" }), [
+    ofA[1],
+    ofA[2],
+    'delete ["app/b", "app/z")  [0 keys deleted]',
+  ]);
   assert.deepEqual(await kinds({ lease: ID }), [`grant lease ${lease} for 100 s`, ofA[0], ofA[3]]);
-  assert.deepEqual(await kinds({ user: bytesOf("ann") }), []);
+  assert.deepEqual(await kinds({ user: "ann" }), []);
   const all = await readLog(machine, WAL, { json: true });
   const json = all.lines.map((text) => JSON.parse(text) as Dated);
   const at = json.find(({ index }) => index === 6)!;
@@ -140,6 +150,12 @@ const put = (index: number, key: string, term = 1): Entry => ({
   term,
   index,
   data: encodePutEntry(requestIdOf(0x694d_0000_0000_0100n + BigInt(index)), putRequest(key, "x")),
+});
+
+/** The log of a member that is known to have applied the entries up to an index. */
+const appliedTo = (index: number): LogSource => ({
+  ...sourceOf(WAL_DIRECTORY),
+  committedTo: () => index,
 });
 
 /** Lets the simulated clock run while the test does. */
@@ -181,14 +197,14 @@ test("an entry that a new leader replaces did not happen; a followed log says so
   fixture.assertClean();
 });
 
-test("a replaced entry is not shown in place of its successor, although db has applied that index", async (t) => {
+test("a replaced entry is not shown in place of its successor, although the member has applied that index", async (t) => {
   const fixture = new WalFixture();
   runClock(t, fixture);
   const wal = await fixture.create({ segmentBytes: 600 });
   await wal.save({ term: 1, vote: 1n, commit: 1 }, [put(1, "a"), put(2, "lost")]);
   await wal.save({ term: 2, vote: 1n, commit: 1 }, [put(2, "kept", 2), put(3, "c", 2)]);
   await wal.close();
-  const { lines, notes } = await readLog(fixture, WAL_DIRECTORY, { committedTo: 3 });
+  const { lines, notes } = await readLog(fixture, appliedTo(3));
   assert.deepEqual(
     lines.map((line) => /put "(.*?)"/.exec(line)?.[1]),
     ["a", "kept", "c"],
@@ -200,18 +216,11 @@ test("an entry that is not committed has a mark and no outcome, except in a foll
   const fixture = new WalFixture();
   runClock(t, fixture);
   const wal = await fixture.create({ segmentBytes: 600 });
-  await wal.save({ term: 1, vote: 1n, commit: 1 }, [put(1, "a"), put(2, "b"), put(3, "c")]);
+  await wal.save({ term: 1, vote: 1n, commit: 2 }, [put(1, "a"), put(2, "b"), put(3, "c")]);
   await wal.close();
   for (const follow of [false, true]) {
     const read = async (json: boolean): Promise<readonly string[]> =>
-      (
-        await readLog(
-          fixture,
-          WAL_DIRECTORY,
-          { committedTo: 2, follow, json },
-          (lines) => lines.length < 3,
-        )
-      ).lines;
+      (await readLog(fixture, WAL_DIRECTORY, { follow, json }, (lines) => lines.length < 3)).lines;
     assert.deepEqual(
       (await read(false)).map((line) => line.replace(/^.*put /, "")),
       ['"a" "x"', '"b" "x"', follow ? '"c" "x"' : '"c" "x"  [not committed in this log]'],
@@ -308,4 +317,126 @@ test("a torn end is not damage, a damaged record is", async (t) => {
   assert.deepEqual([damaged.lines.length, damaged.lines.at(-1)?.includes("k20")], [19, true]);
   await file.close();
   fixture.assertClean();
+});
+
+/** Starts a member whose log stays in one segment. `run` waits for a call to it. */
+async function startScene(): Promise<{
+  readonly machine: ReturnType<typeof machineOf>;
+  readonly running: RunningMember;
+  readonly run: <Value>(promise: Promise<Value>) => Promise<Value>;
+}> {
+  const machine = machineOf(new SimDisk());
+  const running = await startMember(machine, { snapshotCount: 1000, segmentBytes: 1_000_000 });
+  return { machine, running, run: (promise) => timePassesUntil(machine, promise) };
+}
+
+const withoutColumns = (lines: readonly string[]): string[] =>
+  lines.map((line) => line.replace(/^.*?  -  /, ""));
+
+test("changes compare a put with the value that its key really had, and mask credentials", async () => {
+  const { machine, running, run } = await startScene();
+  const { writes } = running.member;
+  const json = (replicas: number): string => `{"spec":{"replicas":${replicas}}}`;
+  const secret = (password: string): string =>
+    JSON.stringify({ apiVersion: "v1", kind: "Secret", type: password.length, data: { password } });
+  const absent = compare(0, 0, { $case: "version", value: 0 }, "web");
+
+  await run(writes.put(putRequest("web", json(1))));
+  await run(writes.put(putRequest("/registry/secrets/a/b", secret("horse"))));
+  const fromIndex = running.member.maintenance.status().raftAppliedIndex + 1;
+  await run(writes.txn(txnRequest({ compare: [absent], success: [op.put("web", json(2))] })));
+  await run(writes.txn(txnRequest({ success: [op.put("web", json(3))] })));
+  await run(writes.deleteRange(deleteRequest("w", { rangeEnd: bytesOf("x") })));
+  await run(writes.put(putRequest("web", json(4))));
+  await run(writes.put(putRequest("web", json(4))));
+  await run(writes.put(putRequest("/registry/secrets/a/b", secret("battery"))));
+  await stopMember(running);
+
+  const { lines, notes } = await readLog(machine, WAL, { fromIndex, showsChanges: true });
+  assert.deepEqual(
+    lines.map((line) => (/^\d/.test(line) ? "request" : utf8Of(line))),
+    [
+      "request",
+      "request",
+      '"web"  spec.replicas: 1 → 3',
+      "request",
+      "request",
+      "request",
+      "the same value",
+      "request",
+      "type: 5 → 7",
+    ],
+  );
+  assert.deepEqual(notes, []);
+  const asJson = await readLog(machine, WAL, { fromIndex, showsChanges: true, json: true });
+  assert.deepEqual((JSON.parse(utf8Of(asJson.lines[1]!)) as { values: unknown }).values, [
+    { key: btoa("web"), changes: ["spec.replicas: 1 → 3"] },
+  ]);
+  assert.doesNotMatch([...lines, ...asJson.lines].join(), /horse|battery/);
+});
+
+const utf8Of = (line: string): string => Buffer.from(line, "latin1").toString();
+
+test("a followed log has the outcome of each new request, and tells an expiry from a revocation", async () => {
+  const { machine, running, run } = await startScene();
+  const { writes, leases } = running.member;
+  // A member shows that it records with its first block.
+  await run(new Promise<void>((resolve) => void machine.clock.after(1000, resolve)));
+  let seen: readonly string[] = [];
+  const following = readLog(machine, WAL, { follow: true, key: "k" }, (lines) => {
+    seen = withoutColumns(lines);
+    return lines.length < 3;
+  });
+
+  await run(leases.leaseGrant({ ID: 7n, TTL: 2 }));
+  await run(writes.put(putRequest("k", "1", { lease: 7n })));
+  const absent = compare(0, 0, { $case: "version", value: 0 }, "k");
+  await run(writes.txn(txnRequest({ compare: [absent], success: [op.delete("k")] })));
+  await run(following);
+  assert.deepEqual(seen, [
+    'put "k" "1" lease=0000000000000007',
+    'txn if version("k") = 0 then [delete "k"] else []  [conditions not met]',
+    "lease 0000000000000007 has expired  [1 key deleted]",
+  ]);
+  await stopMember(running);
+});
+
+test("another member's log supplies the entries that a log lacks", async (t) => {
+  const logOf = async (indexes: readonly number[]): Promise<OpenedLog> => {
+    const fixture = new WalFixture();
+    runClock(t, fixture);
+    const log = new LogBuilder().begin();
+    for (const index of indexes) log.entry(put(index, `k${index}`)).state(state(1, index));
+    log.onto(fixture.disk);
+    const timesOf = (): Promise<undefined> => Promise.resolve(undefined);
+    const { disk, clock } = fixture;
+    return { dependencies: { disk, clock, timesOf }, source: sourceOf(WAL_DIRECTORY) };
+  };
+  const others = [await logOf([1, 2, 3, 7]), await logOf([5, 6]), await logOf([3, 4, 6, 7, 8])];
+  const otherLogs: OpenedLog["otherLogs"] = async (read) => {
+    for (const other of others) await read(other);
+  };
+
+  const events: string[] = [];
+  const printer = new LogPrinter(
+    {},
+    {
+      timeText: UTC,
+      write: (bytes) => Promise.resolve(events.push(...textFromUtf8(bytes).match(/k\d/g)!) > 0),
+      note: (text) => events.push(text),
+      progress: () => undefined,
+    },
+  );
+  await printer.print({ ...(await logOf([1, 2, 7, 8])), otherLogs });
+  await printer.print(await logOf([7, 8, 9]));
+  assert.deepEqual(events, [
+    "k1",
+    "k2",
+    "k3",
+    "k4",
+    "entries 5 to 6 are missing",
+    "k7",
+    "k8",
+    "k9",
+  ]);
 });

@@ -1,363 +1,291 @@
 /**
  * Implements `walnut log`, which prints a line for each request that changed something or tried to:
- * when it was made, by whom, and what it asked for.
+ * when it was made, by whom, what it asked for, and what came of it.
  *
- * A log entry is only a request. It has no timestamp, no member's name and no result. The other
- * files of this module work those out, also for `walnut history` (`key-history.ts`):
- *
- * - The time comes from the request ID if Walnut made it. For etcd's entries there are only bounds,
- *   and bounds are never shown as an exact time (`entry-times.ts`).
- * - The member comes from 16 bits of the request ID (`member-names.ts`).
- * - The outcome comes from repeating the server's checks (`outcomes/read-outcomes.ts`).
- * - The revision comes from a replay (`revisions.ts`).
- *
- * This file selects the entries, and tells the user where entries are missing. `request-lines.ts`
- * formats them. A new leader may replace an entry until it is committed, so a line waits in a
- * buffer until then. Lines that still wait at the end of the log are marked as not committed.
+ * `readers/log/entries/` supplies the entries. This file selects them, and tells the user what is
+ * missing or not known. `request-lines.ts` formats them.
  */
-import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
-import { escapeLine } from "../../base/display/control-characters.ts";
-import type { Clock } from "../../base/platform/clock.ts";
-import type { Disk } from "../../base/platform/disk.ts";
-import type { Log } from "../../base/platform/log.ts";
-import { EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
+import { utf8FromText } from "../../base/binary/text.ts";
+import { RequestField } from "../../base/proto/entry-parts.ts";
 import { EntryType } from "../../base/proto/raft.ts";
+import type { Gap, LogEntry } from "../../readers/log/entries/log-entry.ts";
+import { isMember } from "../../readers/log/entries/member-names.ts";
 import {
-  IgnoringReceiver,
-  LogReader,
-  type ReadPosition,
-  type ScannedDamage,
-} from "../../storage/wal/follow/log-reader.ts";
-import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
-import { ReplacedEntries } from "../../storage/wal/history/replaced-entries.ts";
-import type { SegmentName } from "../../storage/wal/segment-names.ts";
-import { CLOCK_DIFFERENCE_MS, EntryTimes } from "../../readers/log/times/entry-times.ts";
-import { FileDates, type ReadFileTimes } from "../../readers/log/times/file-dates.ts";
-import { LineBuffer } from "./line-buffer.ts";
-import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
-import { MemberNames } from "../../readers/log/entries/member-names.ts";
-import { MemberSearch } from "./member-search.ts";
-import { RequestLines, type RequestLineOptions } from "./request-lines.ts";
+  type EntryDependencies,
+  type ReadEntries,
+  readEntries,
+  type ReadingStart,
+} from "../../readers/log/entries/read-entries.ts";
+import type { LogSource } from "../../readers/log/log-source.ts";
 import type { TimeText } from "../../readers/log/time-text.ts";
+import { CLOCK_DIFFERENCE_MS } from "../../readers/log/times/entry-times.ts";
+import { maybeRequestIn } from "../../recovery/inference/entry-request.ts";
+import type { ScannedDamage } from "../../storage/wal/follow/log-reader.ts";
+import type { IndexRange } from "../../storage/wal/index-ranges.ts";
+import { EntryFilter } from "./entry-filter.ts";
+import { mayChangeKeys, maybeOpenSign, OPEN_REVISION, OPEN_VERDICT } from "./outcome-text.ts";
+import { RequestLines, type RequestLineOptions } from "./request-lines.ts";
+import { describeOverwrites, type ReadValue, ValueTracker } from "./value-tracker.ts";
 
-/** The mark of an uncommitted entry. `walnut wal dump` uses the same words. */
-const UNCOMMITTED = "[not committed in this log]";
+/** The fields of `InternalRaftRequest` for the requests that get no line, since they change nothing. */
+const HIDDEN_KINDS: ReadonlySet<number> = new Set([
+  RequestField.range,
+  RequestField.leaseCheckpoint,
+  1013, // authStatus
+  1102, // authUserGet
+  1106, // authUserList
+  1107, // authRoleList
+  1202, // authRoleGet
+]);
 
-export interface LogDependencies {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly timesOf: ReadFileTimes;
-  readonly timeText: TimeText;
-}
+/** These notes apply to many lines, and are written only once. */
+const OPEN_NOTE =
+  `the source does not show what each request did: ${OPEN_REVISION} marks an unknown revision, and ${OPEN_VERDICT} a request ` +
+  "that may have failed. --all-outcomes, an older snapshot in --base, or a backup can tell more";
+const OPEN_JSON_NOTE = "the source does not show the outcome or the revision of each request";
+const OLD_VALUE_NOTE = "changes are missing where the previous value of a key is not known";
 
 export interface LogOptions extends RequestLineOptions {
   /** The first and the last entry to show. */
-  readonly fromIndex?: number;
-  readonly toIndex?: number;
+  readonly fromIndex?: number | undefined;
+  readonly toIndex?: number | undefined;
   /** Selects the entries that were or may have been made in this period, in ms since 1970. */
-  readonly fromMs?: number;
-  readonly toMs?: number;
-  /** Whether to continue with the entries that a running member appends. */
+  readonly fromMs?: number | undefined;
+  readonly toMs?: number | undefined;
+  /** Whether to continue with the entries that a running member applies. */
   readonly follow?: boolean;
+  /** Whether to show what each put has changed in its value. */
+  readonly showsChanges?: boolean;
   /** Whether the text format begins with the names of the columns. */
   readonly heading?: boolean;
-  /** An index up to which entries are known to be committed, because `db` has applied them. */
-  readonly committedTo?: number;
   /** Whether the files are only the wanted part of a backup, whose log may begin earlier. */
   readonly isExcerpt?: boolean;
+  /** These mean the same as for `readEntries`. */
+  readonly scratch?: string;
+  readonly isThorough?: boolean;
 }
 
 export interface LogOutput {
+  readonly timeText: TimeText;
   /** Prints whole lines. Returns false if nobody reads the output any more. */
   write(lines: Uint8Array): Promise<boolean>;
   /** Tells the user something that is not a request, for example that entries are missing. */
   note(text: string): void;
-  progress(bytesRead: number, bytesTotal: number): void;
+  /** Reports the progress of the reading, or that of working out the outcomes. */
+  progress(phase: "reading" | "outcomes", done: number, total: number): void;
+}
+
+/** A log, with what it takes to read it. */
+export interface OpenedLog {
+  readonly dependencies: EntryDependencies;
+  readonly source: LogSource;
+  /** Supplies the old values that the log lacks. */
+  readonly readValue?: ReadValue;
+  /** Opens the logs of the other members in turn, for entries that this log lacks. */
+  readonly otherLogs?: (read: (log: OpenedLog) => Promise<void>) => Promise<void>;
 }
 
 /** The problems that the reading has met. A note has already reported each of them. */
 export interface LogSummary {
-  /** Whether a part of the log is damaged. */
-  readonly damaged: boolean;
+  readonly isDamaged: boolean;
   /** Whether the option `member` names no known member. */
   readonly isMemberUnknown: boolean;
 }
 
-/**
- * Reads a log, and writes the lines of the selected requests to `output`.
- *
- * @param log the source, or only the path of the log's directory
- * @throws WalError `WAL_NOT_FOUND`
- */
-export async function writeLog(
-  dependencies: LogDependencies,
-  log: string | LogSource,
-  options: LogOptions,
-  output: LogOutput,
-): Promise<LogSummary> {
-  const source = sourceOf(log);
-  const files = await FileDates.read(dependencies.disk, source, dependencies.timesOf);
-  const fromIndex = Math.max(options.fromIndex ?? 0, files.firstIndexSince(options.fromMs ?? 0));
-  const times = await EntryTimes.read(dependencies, source, files, fromIndex);
-  const names = await MemberNames.read(dependencies, source);
-
-  const printer = new LogPrinter(dependencies, options, output, times, names, files.firstIndex);
-  await printer.writeHeading();
-  const reader = new LogReader(dependencies, source.walDir, printer);
-  await reader.read({ fromIndex, follow: options.follow ?? false });
-  return printer.finish();
-}
-
-/** Receives the records of a log, and prints the lines of the selected entries. */
-class LogPrinter extends IgnoringReceiver {
+export class LogPrinter {
   readonly #options: LogOptions;
   readonly #output: LogOutput;
-  readonly #times: EntryTimes;
-  readonly #names: MemberNames;
-  readonly #fromIndex: number;
-  readonly #toIndex: number;
+  readonly #filter: EntryFilter;
+  readonly #lines: RequestLines;
+  readonly #values: ValueTracker | undefined;
 
-  /** The lines that have not been written yet. */
-  readonly #buffer = new LineBuffer();
-  readonly #requestLines: RequestLines;
-  /** The fields of the current entry. The object is reused for every entry. */
-  readonly #parts = new EntryParts();
-  readonly #replacedEntries = new ReplacedEntries(({ low, high }) => this.#noteReplaced(low, high));
+  /** How the reading of the current log has begun. */
+  #start: ReadingStart | undefined;
+  /** The gap before the next batch. Its note waits, because another log may have those entries. */
+  #gap: Gap | undefined;
 
-  /** The index of the last entry that was read. */
+  /** The last entry that was handled, or 0. */
   #lastIndex = 0;
-  /**
-   * The commit index that the log has shown so far. `committedTo` does not count before the end,
-   * because a later record may still replace an entry at an index that `db` has applied.
-   */
-  #commitIndex = 0;
-  /** `follow` has written the lines up to this index, whether or not they were committed. */
-  #shownIndex = 0;
-  /** The index of the newest snapshot whose record was read. */
-  #snapshotIndex = 0;
-  /** The damage or the purge that the reader has reported since the last entry, if any. */
-  #gapCause: "damage" | "purge" | undefined;
-  /** The indexes in the names of the oldest segment, and of the first segment that was read. */
-  readonly #oldestSegmentIndex: number;
-  #firstSegmentIndex: number | undefined;
-
-  /** The search for the option `member`. It is undefined without the option, and once it has ended. */
-  #memberSearch: MemberSearch | undefined;
+  #lineCount = 0;
+  #uncommittedCount = 0;
+  /** The members that have received requests, until the option `member` has matched one. */
+  readonly #seenMembers = new Set<string>();
+  #isMemberFound: boolean;
   #isHeadingDue: boolean;
-  #isOutputClosed = false;
-  #isDamaged = false;
+  #hasCaughtUp = false;
+  #isFinished = false;
+  /** The notes that follow the lines of the current batch, and all such notes so far. */
+  readonly #dueNotes: string[] = [];
+  readonly #uniqueNotes = new Set<string>();
 
-  constructor(
-    { timeText }: LogDependencies,
-    options: LogOptions,
-    output: LogOutput,
-    times: EntryTimes,
-    names: MemberNames,
-    oldestSegmentIndex: number,
-  ) {
-    super();
+  constructor(options: LogOptions, output: LogOutput) {
     this.#options = options;
     this.#output = output;
-    this.#times = times;
-    this.#names = names;
-    this.#fromIndex = options.fromIndex ?? 0;
-    this.#toIndex = options.toIndex ?? Infinity;
-    this.#requestLines = new RequestLines(options, {
-      buffer: this.#buffer,
-      times,
-      names,
-      timeText,
-    });
-    this.#oldestSegmentIndex = oldestSegmentIndex;
-    this.#memberSearch =
-      options.member === undefined ? undefined : new MemberSearch(names, options.member);
+    const filter = new EntryFilter(options);
+    this.#filter = filter;
+    this.#lines = new RequestLines(options, filter, output.timeText);
+    this.#values =
+      options.showsChanges === true
+        ? new ValueTracker((write) => filter.selectsWrite(write))
+        : undefined;
+    this.#isMemberFound = options.member === undefined;
     this.#isHeadingDue = options.heading === true && options.json !== true;
   }
 
   /**
-   * Writes the heading once. With `--member`, the heading is held back until that member is found,
-   * since the search may end with an error.
+   * Prints the selected requests of a log. If that fails, another call can go on with the log of
+   * another member.
+   *
+   * @throws WalError `WAL_NOT_FOUND`
    */
-  async writeHeading(): Promise<void> {
-    if (!this.#isHeadingDue || this.#memberSearch?.isFound === false) return;
-    this.#isHeadingDue = false;
-    await this.#output.write(utf8FromText(`${this.#requestLines.heading}\n`));
-  }
+  async print(log: OpenedLog): Promise<LogSummary> {
+    const { fromIndex, fromMs, toIndex, follow, scratch, isThorough } = this.#options;
+    // The old values are in earlier entries.
+    const wantedStart = this.#values === undefined ? { fromIndex, fromMs } : {};
+    const start = this.#lastIndex === 0 ? wantedStart : { fromIndex: this.#lastIndex + 1 };
 
-  /** Writes the lines that still wait, and the closing notes. Call it at the end of the log. */
-  async finish(): Promise<LogSummary> {
-    const isMemberKnown = this.#endMemberSearch();
-    if (isMemberKnown) {
-      this.#noteEnd();
-      await this.#writeRemainingLines();
-    }
-    return { damaged: this.#isDamaged, isMemberUnknown: !isMemberKnown };
-  }
-
-  beforeSegment(segment: SegmentName): Promise<void> {
-    return this.#times.beforeSegment(segment);
-  }
-
-  override onSegment(segment: SegmentName): void {
-    this.#firstSegmentIndex ??= segment.index;
-    this.#times.onSegment(segment.sequence);
-  }
-
-  override onSnapshot(index: number, term: number): void {
-    this.#replacedEntries.onSnapshot(index, term);
-    this.#times.onSnapshot(index);
-    this.#snapshotIndex = Math.max(this.#snapshotIndex, index);
-  }
-
-  override onCommit(index: number): void {
-    this.#replacedEntries.onCommit(index);
-    if (index > this.#commitIndex) this.#commitIndex = index;
-    this.#options.admission?.onCommit(Math.min(index, this.#lastIndex));
-  }
-
-  override onDamage({ segment, offset, size, why }: ScannedDamage): void {
-    this.#isDamaged = true;
-    this.#gapCause = "damage";
-    this.#output.note(
-      `${segment}, byte ${offset}: ${size} bytes are damaged, entries are missing here (${why})`,
+    const extent = await readEntries(
+      log.dependencies,
+      log.source,
+      {
+        ...start,
+        toIndex,
+        follow,
+        scratch,
+        isThorough,
+        isQuick: isThorough !== true,
+        needsOutcome: (entry) => this.#mayNeedOutcome(entry),
+        onProgress: (done, total) => this.#output.progress("outcomes", done, total),
+      },
+      {
+        onStart: (readingStart) => this.#onStart(readingStart),
+        onEntries: (entries) => this.#onEntries(log, entries),
+        onGap: (gap) => {
+          this.#gap = gap;
+        },
+        onDamage: (damage) => this.#onDamage(damage),
+        onReplaced: (range) => this.#onReplaced(range),
+        onCaughtUp: () => this.#onCaughtUp(),
+        onPause: ({ bytesRead, bytesTotal }) => {
+          if (!this.#hasCaughtUp) this.#output.progress("reading", bytesRead, bytesTotal);
+          return !this.#isFinished;
+        },
+      },
     );
+    return this.#finish(extent);
   }
 
-  override onPurged(): void {
-    this.#gapCause = "purge";
+  #onStart(start: ReadingStart): void {
+    if (this.#start === undefined) this.#lines.setTimeWidth(start.hasExactTimes);
+    this.#start = start;
   }
 
-  override onEntry(entry: EntryFields, bytes: Uint8Array): void {
-    const { index, dataStart, dataEnd } = entry;
-
-    // 1. Check how the entry continues the log.
-    this.#replacedEntries.onEntry(index, entry.term);
-    if (index <= this.#lastIndex) {
-      // etcd writes some entries a second time. A committed entry never changes.
-      if (index <= this.#commitIndex) return;
-      this.#withdrawLinesFrom(index);
-    } else if (index > this.#lastIndex + 1) {
-      this.#noteGap(index);
+  async #onEntries(log: OpenedLog, entries: readonly LogEntry[]): Promise<void> {
+    if (this.#isFinished) return;
+    const first = entries[0]!;
+    const high = first.index - 1;
+    if (this.#lastIndex === 0 && this.#gap === undefined) this.#noteBeginning(first);
+    if (this.#lastIndex > 0 && this.#lastIndex < high) {
+      // The log of another member can also begin after the last entry of the lost member.
+      this.#gap ??= { low: this.#lastIndex + 1, high, cause: "unknown" };
+      await log.otherLogs?.((other) => this.#printMissing(other, high));
     }
-    // This is the oldest entry that the log has if it is the first to be read, and nothing was
-    // skipped or lost before it.
-    const isOldestEntry =
-      this.#lastIndex === 0 &&
-      this.#gapCause === undefined &&
-      this.#firstSegmentIndex === this.#oldestSegmentIndex;
-    this.#gapCause = undefined;
-    this.#lastIndex = index;
-
-    // 2. Follow outcomes, times and members. They need every entry, even if it is not shown. The
-    //    admission, which works out the outcomes, ignores the entries that it has already seen.
-    if (index <= this.#toIndex) this.#options.admission?.onEntry(entry, bytes);
-    const isNormal = entry.type === EntryType.normal;
-    const isRequest = this.#parts.read(bytes, dataStart, dataEnd);
-    if (!isNormal) this.#parts.kind = RequestField.none;
-    this.#times.onEntry(this.#parts, bytes, index);
-    if (isOldestEntry) this.#noteBeginning(index);
-    if (isNormal) {
-      this.#names.onRequest(this.#parts, bytes, dataStart, dataEnd);
-    } else {
-      this.#names.onConfChange(bytes.subarray(dataStart, dataEnd));
-    }
-    this.#memberSearch?.onEntry(this.#times.member);
-
-    // 3. Add the line. A new leader's empty entry has none.
-    const isEmpty = isNormal && dataStart === dataEnd;
-    if (isEmpty || !this.#isSelected(index)) return;
-    this.#requestLines.add(entry, bytes, isNormal && isRequest ? this.#parts : undefined);
+    this.#noteGap();
+    await this.#printEntries(log, entries);
   }
 
-  /** Writes the committed lines after each chunk of the log. Returns whether to read on. */
-  override async onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
-    this.#output.progress(bytesRead, bytesTotal);
-    await this.#writeLinesUpTo(this.#commitIndex);
-    if (this.#isOutputClosed) return false;
+  /** Prints the next entries up to `toIndex` from another log, as far as it has them without a gap. */
+  async #printMissing(log: OpenedLog, toIndex: number): Promise<void> {
+    if (this.#lastIndex >= toIndex) return;
+    let hasGap = false;
+    const options = { fromIndex: this.#lastIndex + 1, toIndex, scratch: undefined };
+    await readEntries(log.dependencies, log.source, options, {
+      onEntries: async (entries) => {
+        hasGap ||= entries[0]!.index !== this.#lastIndex + 1;
+        if (!hasGap) await this.#printEntries(log, entries);
+      },
+      onPause: () => !hasGap && !this.#isFinished,
+    });
+  }
+
+  async #printEntries({ readValue }: OpenedLog, entries: readonly LogEntry[]): Promise<void> {
+    const values = this.#values;
+    for (const entry of entries) {
+      if (!this.#isMemberFound) this.#searchMember(entry);
+      const isSelected = this.#isSelected(entry);
+      const request = values !== undefined && mayChangeKeys(entry) && maybeRequestIn(entry.data);
+      const overwrites = request ? values.follow(request, entry.outcome) : [];
+
+      if (isSelected && overwrites.length > 0) {
+        const { showSecrets = false } = this.#options;
+        const { outcome } = entry;
+        const changes = await describeOverwrites(overwrites, outcome, showSecrets, readValue);
+        if (changes.some(({ texts }) => texts === undefined)) this.#noteOnce(OLD_VALUE_NOTE);
+        if (this.#lines.add(entry, changes)) this.#onLine(entry);
+      } else if (isSelected && this.#lines.add(entry)) {
+        this.#onLine(entry);
+      }
+      this.#lastIndex = entry.index;
+    }
 
     // The clocks of members differ, so a wanted entry may follow an entry that seems too late.
     const endMs = (this.#options.toMs ?? Infinity) + CLOCK_DIFFERENCE_MS;
-    if (this.#times.since > endMs) return false;
-    return this.#lastIndex <= this.#toIndex || this.#commitIndex < this.#toIndex;
+    if (entries.at(-1)!.time.after > endMs) this.#isFinished = true;
+    await this.#flush();
   }
 
-  /**
-   * Called when `follow` has reached the end of the log. The newest entries are shown although they
-   * may not be committed yet. They get no mark, since nearly every line of a quiet cluster would
-   * have it. If such an entry is replaced, a note follows.
-   */
-  override async onWait(): Promise<boolean> {
-    this.#times.onWait();
-    // An unknown member is no error here, because the member can still join.
-    this.#endMemberSearch();
-    this.#shownIndex = Math.max(this.#shownIndex, this.#lastIndex);
-    await this.#writeLinesUpTo(Infinity);
-    await new Promise((resolve) => setTimeout(resolve, 200));
-    return true;
-  }
-
-  /** Whether the current entry has a wanted index, member and time. */
-  #isSelected(index: number): boolean {
-    if (index < this.#fromIndex || index > this.#toIndex) return false;
-
-    const { member, fromMs, toMs } = this.#options;
-    if (member !== undefined && !this.#names.isMember(this.#times.member, member)) return false;
-    if (fromMs === undefined && toMs === undefined) return true;
-
-    const { after, before } = this.#times.bounds();
-    if (before < (fromMs ?? 0) || after > (toMs ?? Infinity)) return false;
-
+  /** Whether an entry may get a line. `RequestLines` decides by the decoded request. */
+  #isSelected(entry: LogEntry): boolean {
+    const { fromIndex = 0, fromMs, toMs = Infinity, member } = this.#options;
+    const { index, type, data, parts, time } = entry;
+    // A new leader's empty entry has no line.
+    if (index < fromIndex || (type === EntryType.normal && data.length === 0)) return false;
+    if (time.before < (fromMs ?? 0) || time.after > toMs) return false;
     // The first entries of a cluster, which add its members, have no time. `fromMs` excludes them.
-    return after !== 0 || fromMs === undefined;
+    if (fromMs !== undefined && time.after === 0 && entry.member === undefined) return false;
+
+    if (member !== undefined && !isMember(entry.member, member)) return false;
+    if (parts !== undefined && HIDDEN_KINDS.has(parts.kind)) return false;
+    return this.#filter.mayMatch(entry);
   }
 
-  /** Drops the lines from `index` on, because a new leader has replaced these uncommitted entries. */
-  #withdrawLinesFrom(index: number): void {
-    this.#buffer.withdraw(index);
-    if (index > this.#shownIndex) return;
-    this.#output.note(
-      `entries ${index} to ${this.#shownIndex} were not committed and had no effect: a new leader replaced them`,
-    );
-    this.#shownIndex = index - 1;
+  #mayNeedOutcome(entry: LogEntry): boolean {
+    return this.#isSelected(entry) || (this.#values !== undefined && mayChangeKeys(entry));
   }
 
-  /**
-   * Writes a note if the user has asked for entries before the oldest entry. `#times` must already
-   * have seen that entry.
-   */
-  #noteBeginning(oldestIndex: number): void {
+  #onLine(entry: LogEntry): void {
+    const { json, follow, scratch } = this.#options;
+    this.#lineCount++;
+    if (!entry.isCommitted && follow !== true) {
+      this.#uncommittedCount++;
+    } else if (!entry.isRecorded && scratch !== undefined && maybeOpenSign(entry) !== undefined) {
+      this.#noteOnce(json === true ? OPEN_JSON_NOTE : OPEN_NOTE);
+    }
+  }
+
+  /** Notes if the log begins later than the wanted range. */
+  #noteBeginning({ index, time }: LogEntry): void {
     const { fromIndex = Infinity, fromMs = Infinity, isExcerpt } = this.#options;
-    const wantsOlderEntries = fromIndex < oldestIndex || fromMs < this.#times.bounds().before;
-    if (oldestIndex > 1 && wantsOlderEntries && isExcerpt !== true) {
-      this.#output.note(`the log begins at entry ${oldestIndex}: older requests are not known`);
+    const wantsOlderEntries = fromIndex < index || fromMs < time.before;
+    if (index > 1 && wantsOlderEntries && !this.#start!.skipsSegments && isExcerpt !== true) {
+      this.#output.note(`the log begins at entry ${index}: older requests are not known`);
     }
   }
 
-  /** Notes if `fromIndex` is beyond the log. That happens if the number was meant as a time. */
-  #noteEnd(): void {
-    const isReadToEnd = this.#options.toMs === undefined && this.#toIndex >= this.#fromIndex;
-    if (isReadToEnd && this.#lastIndex > 0 && this.#lastIndex < this.#fromIndex) {
-      this.#output.note(
-        `the log ends at entry ${this.#lastIndex}, before entry ${this.#fromIndex}`,
-      );
-    }
-  }
+  /** Notes what is still missing of the last gap. */
+  #noteGap(): void {
+    if (this.#gap === undefined) return;
+    const { high, cause } = this.#gap;
+    const low = Math.max(this.#gap.low, this.#lastIndex + 1);
+    this.#gap = undefined;
+    if (low > high) return;
+    this.#values?.clear();
+    if (high < (this.#options.fromIndex ?? 0)) return;
 
-  /**
-   * Notes that the entries before `nextIndex` are missing, if the gap begins in the wanted range. A
-   * gap comes from a purge, from a snapshot, from damage, or from an archiver that has not copied
-   * the log for too long. An archiver is the process that keeps a copy of a member's log.
-   */
-  #noteGap(nextIndex: number): void {
-    const lastRead = this.#lastIndex;
-    const isWanted = lastRead > 0 && lastRead >= this.#fromIndex && lastRead < this.#toIndex;
-    if (!isWanted) return;
-
-    const entries = `entries ${lastRead + 1} to ${nextIndex - 1}`;
-    if (this.#gapCause === "purge") {
+    const entries = `entries ${low} to ${high}`;
+    if (cause === "purge") {
       this.#output.note(`${entries} are missing: the server purged them while the log was read`);
-    } else if (this.#gapCause === undefined && this.#snapshotIndex >= nextIndex - 1) {
+    } else if (cause === "snapshot") {
       this.#output.note(
         `${entries} are not in this log: the member got their effects as a snapshot`,
       );
@@ -366,61 +294,108 @@ class LogPrinter extends IgnoringReceiver {
     }
   }
 
-  /** Notes that a leader's snapshot has replaced the entries from `low` to `high`. */
-  #noteReplaced(low: number, high: number): void {
-    const first = Math.max(low, this.#fromIndex);
-    const last = Math.min(high, this.#lastIndex, this.#toIndex);
-    // `ReplacedEntries` takes any gap in the indexes for a snapshot. After damage or a purge, the
-    // gap has that cause instead.
-    if (first > last || this.#gapCause !== undefined) return;
+  #onDamage({ segment, offset, size, why }: ScannedDamage): void {
     this.#output.note(
-      `entries ${first} to ${last} may have had no effect: a new leader's snapshot replaced them`,
+      `${segment}, byte ${offset}: ${size} bytes are damaged, entries are missing here (${why})`,
     );
   }
 
-  /** Ends the search for `member`. If the member is unknown, it writes a note and returns false. */
-  #endMemberSearch(): boolean {
-    const search = this.#memberSearch;
-    this.#memberSearch = undefined;
-    if (search === undefined || search.isFound) return true;
-    this.#output.note(search.describeFailure());
+  #onReplaced({ low, high }: IndexRange): void {
+    this.#values?.clear();
+    this.#lastIndex = low - 1;
+    this.#output.note(
+      `entries ${low} to ${high} were not committed and had no effect: a new leader replaced them`,
+    );
+  }
+
+  /** Says once what a followed log has not had so far. A member or a request may still come. */
+  async #onCaughtUp(): Promise<void> {
+    if (this.#hasCaughtUp) return;
+    this.#hasCaughtUp = true;
+    if (this.#checkMember() && this.#lineCount === 0) {
+      this.#output.note("no request matches so far: waiting for new ones");
+    }
+    await this.#writeHeading();
+  }
+
+  async #finish(extent: ReadEntries): Promise<LogSummary> {
+    const { isDamaged, problems, isCutShort } = extent;
+    const isMemberUnknown = !this.#hasCaughtUp && !this.#checkMember();
+    if (isMemberUnknown) return { isDamaged, isMemberUnknown };
+
+    await this.#writeHeading();
+    this.#noteGap();
+    const notes = [...problems];
+    if (isCutShort && this.#uniqueNotes.size > 0) {
+      notes.push(
+        "this log is long, so outcomes that depend on keys were not worked out: add --all-outcomes",
+      );
+    }
+    if (this.#uncommittedCount === 1) {
+      notes.push("one of these entries may not be committed: another leader can replace it");
+    } else if (this.#uncommittedCount > 1) {
+      notes.push(
+        `${this.#uncommittedCount} of these entries may not be committed: another leader can replace them`,
+      );
+    }
+    if (this.#lineCount === 0 && !this.#hasCaughtUp) notes.push(this.#describeNoMatch(extent));
+
+    for (const text of notes) this.#output.note(text);
+    return { isDamaged, isMemberUnknown };
+  }
+
+  #describeNoMatch({ lastIndex }: ReadEntries): string {
+    // This happens if the number was meant as a time.
+    const { fromIndex = 0 } = this.#options;
+    if (!this.#isFinished && lastIndex < fromIndex) {
+      return `the log ends at entry ${lastIndex}, before entry ${fromIndex}`;
+    }
+    return "no request in the log matches";
+  }
+
+  #searchMember({ member }: LogEntry): void {
+    if (member === undefined) return;
+    this.#seenMembers.add(member.name);
+    this.#isMemberFound = isMember(member, this.#options.member!);
+  }
+
+  /**
+   * Returns whether the option `member` names a known member, and writes a note if not. Otherwise a
+   * mistyped name would look like a member without requests.
+   */
+  #checkMember(): boolean {
+    const wanted = this.#options.member;
+    const members = this.#start!.names.members;
+    if (this.#isMemberFound || members.some((member) => isMember(member, wanted!))) return true;
+
+    // The name of an unknown member begins with an ellipsis, which `--member` would not accept.
+    const names = new Set([...members.map(({ name }) => name), ...this.#seenMembers]);
+    const list = [...names].join(", ").replaceAll("…", "");
+    const advice = list === "" ? "leave out --member" : `give one of these to --member: ${list}`;
+    this.#output.note(
+      `no member ${JSON.stringify(wanted)} is known in the part of the log that was read; ${advice}`,
+    );
     return false;
   }
 
-  async #writeLinesUpTo(index: number): Promise<void> {
-    await this.writeHeading();
-    if (this.#buffer.lineCount === 0) return;
-    const lines = this.#buffer.take(index);
+  #noteOnce(text: string): void {
+    if (this.#uniqueNotes.has(text)) return;
+    this.#uniqueNotes.add(text);
+    this.#dueNotes.push(text);
+  }
+
+  async #flush(): Promise<void> {
+    const lines = this.#lines.take();
     if (lines.length === 0) return;
+    await this.#writeHeading();
     const isOutputOpen = await this.#output.write(lines);
-    if (!isOutputOpen) this.#isOutputClosed = true;
+    if (!isOutputOpen) this.#isFinished = true;
+    for (const text of this.#dueNotes.splice(0)) this.#output.note(text);
   }
 
-  /** Writes all waiting lines, and marks the lines whose entries are not known to be committed. */
-  async #writeRemainingLines(): Promise<void> {
-    const committedTo = Math.max(this.#commitIndex, this.#options.committedTo ?? 0);
-    // In a cluster with a single member, every entry in the log counts as committed.
-    await this.#writeLinesUpTo(this.#names.isSingle ? Infinity : committedTo);
-    if (this.#buffer.lineCount === 0 || this.#isOutputClosed) return;
-
-    const lines = textFromUtf8(this.#buffer.take(Infinity)).split("\n").slice(0, -1);
-    const markedLines = lines.map((line) =>
-      this.#options.json === true ? markJsonAsUncommitted(line) : `${line}  ${UNCOMMITTED}`,
-    );
-    await this.#output.write(utf8FromText(`${markedLines.join("\n")}\n`));
-    this.#output.note(
-      lines.length === 1
-        ? "the last of these entries may not be committed: another leader can replace it"
-        : `the last ${lines.length} of these entries may not be committed: another leader can replace them`,
-    );
+  async #writeHeading(): Promise<void> {
+    if (!this.#isHeadingDue) return;
+    this.#isHeadingDue = false;
+    await this.#output.write(utf8FromText(`${this.#lines.heading}\n`));
   }
-}
-
-/**
- * Marks a JSON line as uncommitted. It also removes the outcome, since an entry that another leader
- * can replace has none yet.
- */
-function markJsonAsUncommitted(line: string): string {
-  const fields = { outcome: "unknown", error: undefined, succeeded: undefined, uncommitted: true };
-  return escapeLine(JSON.stringify({ ...(JSON.parse(line) as object), ...fields }));
 }

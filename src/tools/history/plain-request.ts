@@ -106,6 +106,11 @@ function plainLeaseRequest({ leaseGrant, leaseRevoke }: InternalRaftRequest): st
   return undefined;
 }
 
+/** Describes the revocation that a leader has proposed because the lease had expired. */
+export function expiryText({ leaseRevoke }: InternalRaftRequest): string {
+  return `lease ${leaseText(leaseRevoke?.ID ?? 0n)} has expired`;
+}
+
 function plainClusterRequest(request: InternalRaftRequest): string | undefined {
   const { compaction, alarm, clusterVersionSet, clusterMemberAttrSet } = request;
   if (compaction !== undefined) return `compact the history up to revision ${compaction.revision}`;

@@ -1,13 +1,14 @@
 /**
  * Formats entries as the lines of `walnut log`, in columns or as JSON. It also applies the filters
- * that depend on the request itself, since only this file decodes requests.
+ * that depend on the request itself, since this file decodes the requests.
  *
  * A log has millions of entries, and most of them are plain puts. So such a put is copied from the
  * log's bytes to the line without being decoded, and columns that repeat are cached.
  */
-import { textFromUtf8, utf8FromText } from "../../base/binary/text.ts";
+import { utf8FromText } from "../../base/binary/text.ts";
 import { escapeLine } from "../../base/display/control-characters.ts";
 import { describeError } from "../../base/errors.ts";
+import { base64FromBytes } from "../../base/proto/base64.ts";
 import { type EntryParts, RequestField } from "../../base/proto/entry-parts.ts";
 import { varintAt, varintEnd } from "../../base/proto/fast/varint.ts";
 import { AlarmRequest_AlarmAction as AlarmAction } from "../../base/proto/generated/etcdserverpb/maintenance.ts";
@@ -15,38 +16,27 @@ import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raf
 import { decodeRaftRequest } from "../../base/proto/raft-request.ts";
 import { EntryType } from "../../base/proto/raft.ts";
 import type { V2Request } from "../../base/proto/v2-request.ts";
-import type { EntryFields } from "../../storage/wal/format/entry-fields.ts";
-import { describeData, describeEntryRequest } from "../../readers/log/describe-request.ts";
-import { entryRequestJson } from "../../readers/log/request-json.ts";
-import { withoutKubernetesSecrets } from "../../readers/log/kubernetes-secrets.ts";
-import { withoutSecrets } from "../../readers/log/secrets.ts";
 import { mayHaveCredentials } from "../../readers/kubernetes/shown-value.ts";
-import { EntryFilter, type FilterOptions } from "./entry-filter.ts";
-import type { EntryTimes } from "../../readers/log/times/entry-times.ts";
+import { describeData, describeEntryRequest, quote } from "../../readers/log/describe-request.ts";
+import { madeRevision, outcomeJson } from "../../readers/log/entries/known-outcome.ts";
+import type { EntryMember, LogEntry } from "../../readers/log/entries/log-entry.ts";
+import { withoutKubernetesSecrets } from "../../readers/log/kubernetes-secrets.ts";
+import { entryRequestJson } from "../../readers/log/request-json.ts";
+import { withoutSecrets } from "../../readers/log/secrets.ts";
+import { describeTime, timeJson, type TimeText } from "../../readers/log/time-text.ts";
+import type { EntryFilter, FilterOptions } from "./entry-filter.ts";
 import { RequestSummaries } from "./kubernetes/request-summaries.ts";
-import type { LineBuffer } from "./line-buffer.ts";
-import type { MemberNames } from "../../readers/log/entries/member-names.ts";
-import type { Admission } from "../../readers/log/inference/admission.ts";
-import { markText, outcomeOf } from "../../readers/log/inference/marks.ts";
+import { LineBuffer } from "./line-buffer.ts";
+import { deletedCountOf, maybeOpenSign, outcomeText, UNCOMMITTED } from "./outcome-text.ts";
 import {
   confChangeText,
+  expiryText,
   hasPassword,
   plainV2Request,
   requestJson,
   requestText,
 } from "./plain-request.ts";
-import { describeTime, timeJson, type TimeText } from "../../readers/log/time-text.ts";
-
-/** The fields of `InternalRaftRequest` for the requests that get no line, since they change nothing. */
-const HIDDEN_KINDS: ReadonlySet<number> = new Set([
-  RequestField.range,
-  RequestField.leaseCheckpoint,
-  1013, // authStatus
-  1102, // authUserGet
-  1106, // authUserList
-  1107, // authRoleList
-  1202, // authRoleGet
-]);
+import type { ValueChange } from "./value-tracker.ts";
 
 /** The protobuf tags of `PutRequest.key` and `PutRequest.value`. */
 const PUT_KEY_TAG = 0x0a;
@@ -59,59 +49,54 @@ const NAME_WIDTH = 10;
 const TIME_WIDTH = 23;
 /** The time column of other logs fits `between 2026-12-20 14:02 and 2026-12-21 14:07`. */
 const BOUNDS_WIDTH = 45;
+/** The changes of a value begin below the time. */
+const CHANGE_MARGIN = " ".repeat(INDEX_WIDTH + REVISION_WIDTH + 3);
+
+const NO_CHANGES: readonly ValueChange[] = [];
 
 export interface RequestLineOptions extends FilterOptions {
   /** Selects the requests that one member has received, by its name or hexadecimal ID. */
-  readonly member?: string;
+  readonly member?: string | undefined;
   readonly json?: boolean;
   /** Whether to show passwords, their hashes, tokens, and Kubernetes values with credentials. */
   readonly showSecrets?: boolean;
-  /**
-   * Adds the column of revisions. It returns the revision that an entry has made, or undefined if
-   * the entry has changed no key or the revision is not known.
-   */
-  readonly revisionOf?: (index: number) => number | undefined;
-  /**
-   * The outcomes of the requests, as `readOutcomes` has found them. Without them, the lines say
-   * nothing about outcomes.
-   */
-  readonly admission?: Admission;
+  /** A followed log has no mark for an uncommitted entry, since most of its lines would have it. */
+  readonly follow?: boolean;
 }
 
-/** The caller passes each entry to `times` and `names` before it asks for the entry's line. */
-interface RequestLineDependencies {
-  readonly buffer: LineBuffer;
-  readonly times: EntryTimes;
-  readonly names: MemberNames;
-  readonly timeText: TimeText;
+/** What a line shows of a decoded request, besides the request itself. */
+interface Details {
+  /** The request in Kubernetes' words, such as `delete Pod shop/web-1`. */
+  readonly summary?: string | undefined;
+  readonly deletedCount?: number | undefined;
+  readonly changes?: readonly ValueChange[];
+  /** Whether the text shows a transaction with its conditions. */
+  readonly showsBranches?: boolean;
 }
 
 export class RequestLines {
   readonly #options: RequestLineOptions;
-  readonly #buffer: LineBuffer;
-  readonly #times: EntryTimes;
-  readonly #names: MemberNames;
-  readonly #timeText: TimeText;
   readonly #filter: EntryFilter;
-  /** Describes the writes of a Kubernetes API server, such as `delete Pod shop/web-1`. */
+  readonly #timeText: TimeText;
+  readonly #buffer = new LineBuffer();
   readonly #summaries: RequestSummaries;
-  readonly #timeWidth: number;
+  #timeWidth = TIME_WIDTH;
 
-  /**
-   * The columns time, member and user of the previous line, and the values that they show. The
-   * initial values match no entry.
-   */
-  #cachedColumns: Uint8Array = new Uint8Array(0);
-  #cachedValues = { after: -1, before: -1, member: -2, user: "", namesVersion: -1 };
+  /** The columns time, member and user of the previous line, and the values that they show. */
+  #cached:
+    | {
+        readonly columns: Uint8Array;
+        readonly after: number;
+        readonly before: number;
+        readonly member: EntryMember | undefined;
+        readonly user: string;
+      }
+    | undefined;
 
-  constructor(options: RequestLineOptions, dependencies: RequestLineDependencies) {
+  constructor(options: RequestLineOptions, filter: EntryFilter, timeText: TimeText) {
     this.#options = options;
-    this.#buffer = dependencies.buffer;
-    this.#times = dependencies.times;
-    this.#names = dependencies.names;
-    this.#timeText = dependencies.timeText;
-    this.#filter = new EntryFilter(options);
-    this.#timeWidth = dependencies.times.areExact ? TIME_WIDTH : BOUNDS_WIDTH;
+    this.#filter = filter;
+    this.#timeText = timeText;
 
     // Unlike a filter by key, these filters can hide some writes of a key and show others.
     const { user, member, lease } = options;
@@ -119,78 +104,64 @@ export class RequestLines {
     this.#summaries = new RequestSummaries({ seesEachWrite });
   }
 
+  setTimeWidth(hasExactTimes: boolean): void {
+    this.#timeWidth = hasExactTimes ? TIME_WIDTH : BOUNDS_WIDTH;
+  }
+
   /** The line with the names of the columns. */
   get heading(): string {
-    let numbers = "index".padStart(INDEX_WIDTH);
-    if (this.#options.revisionOf !== undefined) {
-      numbers += ` ${"revision".padStart(REVISION_WIDTH)}`;
-    }
+    const numbers = `${"index".padStart(INDEX_WIDTH)} ${"revision".padStart(REVISION_WIDTH)}`;
     const time = "time".padEnd(this.#timeWidth);
     const names = ["member", "user"].map((name) => name.padEnd(NAME_WIDTH));
     return [numbers, time, ...names, "request"].join("  ");
   }
 
+  /** Removes and returns the lines that were added. */
+  take(): Uint8Array {
+    return this.#buffer.take();
+  }
+
   /**
-   * Adds the line of an entry to the buffer, unless the entry is filtered out or changes nothing.
-   *
-   * @param parts undefined for a configuration change, and for data that is no request
+   * Adds the line of an entry that has passed `EntryFilter.mayMatch`. Returns false, and adds
+   * nothing, if its request is filtered out or changes nothing.
    */
-  add(entry: EntryFields, bytes: Uint8Array, parts: EntryParts | undefined): void {
-    if (!this.#summaries.hasBegun) this.#summaries.beginAt(this.#times.bounds());
+  add(entry: LogEntry, changes = NO_CHANGES): boolean {
+    const { parts } = entry;
+    const { json = false } = this.#options;
+    if (!this.#summaries.hasBegun) this.#summaries.beginAt(entry.time);
     if (parts === undefined) {
-      this.#addOtherEntry(entry, bytes);
-    } else {
-      this.#addRequest(entry, bytes, parts);
-    }
-  }
-
-  /** Adds an entry without a request. It has no user, key or lease, so those filters exclude it. */
-  #addOtherEntry({ type, term, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
-    const { user, keys, lease } = this.#options;
-    if (user !== undefined || keys !== undefined || lease !== undefined) return;
-    const entry = { type, term, index, data: bytes.subarray(dataStart, dataEnd) };
-    if (this.#options.json === true) {
-      this.#addJsonLine(index, "", entryRequestJson(entry));
-    } else {
-      this.#addTextLine(index, "", confChangeText(entry));
-    }
-  }
-
-  #addRequest(entry: EntryFields, bytes: Uint8Array, parts: EntryParts): void {
-    const { index } = entry;
-    if (HIDDEN_KINDS.has(parts.kind) || !this.#filter.mayMatch(parts, bytes)) return;
-
-    const mustDecode = this.#filter.needsRequest || this.#options.json === true;
-    if (!mustDecode && parts.kind === RequestField.put) {
-      const isAdded = this.#tryAddPlainPut(index, bytes, parts);
-      if (isAdded) return;
+      if (json) this.#addJsonLine(entry, entryRequestJson(entry));
+      else this.#addTextLine(entry, confChangeText(entry));
+      return true;
     }
 
-    // The decoded request has views of these bytes, which are valid only during this call.
-    const data = bytes.subarray(entry.dataStart, entry.dataEnd);
-    const user = textFromUtf8(bytes.subarray(parts.userStart, parts.userEnd));
+    const { needsRequest } = this.#filter;
+    const mayBePlain = parts.kind === RequestField.put && !needsRequest && !json;
+    if (mayBePlain && changes.length === 0 && this.#tryAddPlainPut(entry, parts)) return true;
+
     let decoded: ReturnType<typeof decodeRaftRequest>;
     try {
-      decoded = decodeRaftRequest(data);
+      decoded = decodeRaftRequest(entry.data);
     } catch (error) {
       // A filter by key or by lease can select only a decoded v3 request.
-      if (!this.#filter.needsRequest) this.#addUndecodable(index, user, data, error);
-      return;
+      if (needsRequest) return false;
+      if (json) this.#addJsonLine(entry, { undecodable: describeError(error) });
+      else this.#addTextLine(entry, describeData(entry.data));
+      return true;
     }
 
-    if (decoded.kind === "v3") {
-      this.#addV3Request(index, user, data, decoded.request);
-    } else if (!this.#filter.needsRequest) {
-      this.#addV2Request(index, user, data, decoded.request);
-    }
+    if (decoded.kind === "v3") return this.#addV3Request(entry, decoded.request, changes);
+    if (needsRequest) return false;
+    this.#addV2Request(entry, decoded.request);
+    return true;
   }
 
   /**
    * Adds a put that has only a key and a value, without decoding it. Returns false, and adds
    * nothing, if the put has other fields or may contain credentials.
    */
-  #tryAddPlainPut(index: number, bytes: Uint8Array, parts: EntryParts): boolean {
-    const { start, end, userStart, userEnd } = parts;
+  #tryAddPlainPut(entry: LogEntry, { start, end }: EntryParts): boolean {
+    const bytes = entry.data;
     if (bytes[start] !== PUT_KEY_TAG) return false;
     const keyStart = varintEnd(bytes, start + 1, end);
     const keyEnd = keyStart + varintAt(bytes, start + 1);
@@ -201,132 +172,138 @@ export class RequestLines {
     // This also holds for every Kubernetes object, which must be decoded to be described.
     if (mayHaveCredentials(bytes, keyStart, keyEnd, bytes, valueStart, end)) return false;
 
-    const user = userStart === userEnd ? "" : textFromUtf8(bytes.subarray(userStart, userEnd));
     const buffer = this.#buffer;
-    this.#beginTextLine(index, user);
+    this.#beginTextLine(entry);
     buffer.text("put ");
     buffer.quoted(bytes, keyStart, keyEnd, Infinity);
     buffer.text(" ");
     buffer.quoted(bytes, valueStart, end);
-    buffer.text(this.#endOfTextLine(index, false));
+    buffer.text(this.#endOfTextLine(entry));
     return true;
   }
 
-  #addUndecodable(index: number, user: string, data: Uint8Array, error: unknown): void {
+  #addV2Request(entry: LogEntry, request: V2Request): void {
+    const shown = this.#options.showSecrets === true ? entry : withoutSecrets(entry);
     if (this.#options.json === true) {
-      this.#addJsonLine(index, user, { undecodable: describeError(error) });
+      this.#addJsonLine(entry, entryRequestJson(shown));
     } else {
-      this.#addTextLine(index, user, describeData(data));
+      this.#addTextLine(entry, plainV2Request(request) ?? describeEntryRequest(shown));
     }
   }
 
-  #addV2Request(index: number, user: string, data: Uint8Array, request: V2Request): void {
-    const stored = { type: EntryType.normal, term: 0, index, data };
-    const entry = this.#options.showSecrets === true ? stored : withoutSecrets(stored);
-    if (this.#options.json === true) {
-      this.#addJsonLine(index, user, entryRequestJson(entry));
-    } else {
-      this.#addTextLine(index, user, plainV2Request(request) ?? describeEntryRequest(entry));
-    }
-  }
-
-  #addV3Request(index: number, user: string, data: Uint8Array, request: InternalRaftRequest): void {
+  #addV3Request(
+    entry: LogEntry,
+    request: InternalRaftRequest,
+    changes: readonly ValueChange[],
+  ): boolean {
     // Health checks list the alarms, which changes nothing.
-    if (request.alarm?.action === AlarmAction.GET) return;
-    if (this.#filter.needsRequest && !this.#filter.matches(request)) return;
+    if (request.alarm?.action === AlarmAction.GET) return false;
+    if (this.#filter.needsRequest && !this.#filter.matches(request, entry.outcome)) return false;
 
-    // Finding credentials is slow. The summary of a Kubernetes request shows no credentials, so its
-    // line of text needs no such search.
     const { json, keys, showSecrets = false } = this.#options;
-    const summary = this.#summaries.describe(request, this.#times.bounds());
-    if (json !== true && summary !== undefined) {
-      this.#addTextLine(index, user, summary);
-      return;
-    }
+    const summary = this.#summaries.describe(request, entry.time);
+    const deletedCount = deletedCountOf(request, entry.outcome);
+    const shownRequest = (): InternalRaftRequest =>
+      showSecrets ? request : maskSecrets(request, entry.data);
 
-    const shownRequest = showSecrets ? request : maskSecrets(request, data);
     if (json === true) {
-      this.#addJsonLine(index, user, requestJson(shownRequest), summary);
+      this.#addJsonLine(entry, requestJson(shownRequest()), { summary, deletedCount, changes });
+    } else if (summary !== undefined) {
+      // Finding credentials is slow, and a summary shows none.
+      this.#addTextLine(entry, summary, { deletedCount, changes });
     } else {
+      const text = entry.isExpiry
+        ? expiryText(request)
+        : requestText(shownRequest(), showSecrets, keys);
       const showsBranches = (request.txn?.compare.length ?? 0) > 0;
-      this.#addTextLine(index, user, requestText(shownRequest, showSecrets, keys), showsBranches);
+      this.#addTextLine(entry, text, { deletedCount, changes, showsBranches });
     }
+    return true;
   }
 
-  #addJsonLine(index: number, user: string, request: unknown, summary?: string): void {
-    // This is the lowest 16 bits of the member's ID, or -1 if the entry has no request ID.
-    const { member } = this.#times;
-    // A mark says what is known about the outcome of a request (`outcomes/marks.ts`).
-    const mark = this.#options.admission?.marks.of(index);
+  #addJsonLine(entry: LogEntry, request: unknown, details: Details = {}): void {
+    const { index, time, member, user, outcome, isExpiry } = entry;
+    const { summary, deletedCount, changes = NO_CHANGES } = details;
+    const knownChanges = changes
+      .filter(({ texts }) => texts !== undefined)
+      .map(({ key, texts }) => ({ key: base64FromBytes(key), changes: texts }));
     const line = {
       index,
-      revision: this.#options.revisionOf?.(index),
-      ...timeJson(this.#times.bounds(), this.#timeText),
-      member: this.#names.idOf(member),
-      memberName: member < 0 ? undefined : this.#names.textOf(member),
+      revision: madeRevision(outcome),
+      ...timeJson(time, this.#timeText),
+      member: member?.id,
+      memberName: member?.name,
       user: user === "" ? undefined : user,
+      expired: isExpiry ? true : undefined,
       summary,
       request,
-      ...(mark === undefined ? {} : outcomeOf(mark)),
+      ...outcomeJson(outcome),
+      deletedCount,
+      values: knownChanges.length === 0 ? undefined : knownChanges,
+      uncommitted: this.#isMarkedUncommitted(entry) ? true : undefined,
     };
-    this.#buffer.begin(index);
     this.#buffer.text(`${escapeLine(JSON.stringify(line))}\n`);
   }
 
-  /** @param showsBranches whether the text shows a transaction with its conditions */
-  #addTextLine(index: number, user: string, text: string, showsBranches = false): void {
-    this.#beginTextLine(index, user);
-    this.#buffer.text(`${escapeLine(text)}${this.#endOfTextLine(index, showsBranches)}`);
+  #addTextLine(entry: LogEntry, text: string, details: Details = {}): void {
+    const { changes = NO_CHANGES } = details;
+    this.#beginTextLine(entry);
+    this.#buffer.text(`${escapeLine(text)}${this.#endOfTextLine(entry, details)}`);
+
+    // A line that may show several puts does not say which key a change belongs to.
+    const namesKeys = details.showsBranches !== undefined && entry.parts!.kind === RequestField.txn;
+    for (const { key, texts = [] } of changes) {
+      const label = namesKeys ? `${quote(key, Infinity)}  ` : "";
+      for (const change of texts) {
+        this.#buffer.text(`${CHANGE_MARGIN}${escapeLine(`${label}${change}`)}\n`);
+      }
+    }
   }
 
   /** Adds all columns before the request. */
-  #beginTextLine(index: number, user: string): void {
+  #beginTextLine(entry: LogEntry): void {
     const buffer = this.#buffer;
-    buffer.begin(index);
-    buffer.number(index, INDEX_WIDTH);
+    buffer.number(entry.index, INDEX_WIDTH);
 
-    const { revisionOf } = this.#options;
-    if (revisionOf !== undefined) {
-      const revision = revisionOf(index);
-      if (revision === undefined) {
-        buffer.text(" ".repeat(REVISION_WIDTH + 1));
-      } else {
-        buffer.number(revision, REVISION_WIDTH + 1);
-      }
+    const revision = madeRevision(entry.outcome);
+    if (revision !== undefined) {
+      buffer.number(revision, REVISION_WIDTH + 1);
+    } else {
+      const sign = this.#isMarkedUncommitted(entry) ? undefined : maybeOpenSign(entry);
+      buffer.text((sign ?? "").padStart(REVISION_WIDTH + 1));
     }
-    buffer.bytes(this.#columnsOf(user));
+    buffer.bytes(this.#columnsOf(entry));
   }
 
   /** Returns the outcome in brackets, if the line needs to show it, and the line feed. */
-  #endOfTextLine(index: number, showsBranches: boolean): string {
-    // Without outcomes, the mark `applied` stands in, because its text is empty.
-    const text = markText(this.#options.admission?.marks.of(index) ?? "applied", showsBranches);
+  #endOfTextLine(entry: LogEntry, details?: Details): string {
+    const text = this.#isMarkedUncommitted(entry)
+      ? UNCOMMITTED
+      : outcomeText(entry.outcome, details?.deletedCount, details?.showsBranches);
     return text === "" ? "\n" : `  [${text}]\n`;
   }
 
+  #isMarkedUncommitted({ isCommitted }: LogEntry): boolean {
+    return !isCommitted && this.#options.follow !== true;
+  }
+
   /**
-   * Returns the columns time, member and user of the current entry. Neighbouring entries often have
-   * the same columns, because times are shown in seconds, and the bounds of etcd's entries change
-   * rarely.
+   * Returns the columns time, member and user of an entry. Neighbouring entries often have the same
+   * columns, because times are shown in seconds, and the bounds of etcd's entries change rarely.
    */
-  #columnsOf(user: string): Uint8Array {
-    const bounds = this.#times.bounds();
-    const { member } = this.#times;
-    const namesVersion = this.#names.version;
-    const after = Math.floor(bounds.after / 1000);
-    const before = bounds.after === bounds.before ? after : bounds.before;
+  #columnsOf({ time, member, user }: LogEntry): Uint8Array {
+    const after = Math.floor(time.after / 1000);
+    const before = time.after === time.before ? after : time.before;
+    const cached = this.#cached;
+    const isSameTime = cached?.after === after && cached.before === before;
+    if (isSameTime && cached.member === member && cached.user === user) return cached.columns;
 
-    const cached = this.#cachedValues;
-    const isSameTime = cached.after === after && cached.before === before;
-    const isSameMember = cached.member === member && cached.namesVersion === namesVersion;
-    if (isSameTime && isSameMember && cached.user === user) return this.#cachedColumns;
-
-    const time = describeTime(bounds, this.#timeText).padEnd(this.#timeWidth);
-    const memberColumn = nameColumn(this.#names.textOf(member));
+    const timeColumn = describeTime(time, this.#timeText).padEnd(this.#timeWidth);
+    const memberColumn = nameColumn(member?.name ?? "-");
     const userColumn = nameColumn(user === "" ? "-" : user);
-    this.#cachedValues = { after, before, member, user, namesVersion };
-    this.#cachedColumns = utf8FromText(`  ${time}  ${memberColumn}  ${userColumn}  `);
-    return this.#cachedColumns;
+    const columns = utf8FromText(`  ${timeColumn}  ${memberColumn}  ${userColumn}  `);
+    this.#cached = { columns, after, before, member, user };
+    return columns;
   }
 }
 

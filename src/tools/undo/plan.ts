@@ -12,7 +12,8 @@ import { hasLatin1Prefix } from "../../base/key-ranges.ts";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.ts";
 import { changeOf, changesIn, mapChangesIn } from "./key-changes.ts";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.ts";
-import { DEFAULT_ROOT, isTerminating, objectKeyOf } from "./kubernetes/objects.ts";
+import { objectKeyOf } from "../../readers/kubernetes/object-keys.ts";
+import { DEFAULT_ROOT, isTerminating } from "./kubernetes/objects.ts";
 import { pendingObjectOf, sortIntoStages } from "./kubernetes/write-order.ts";
 import {
   keyValueAt,

@@ -9,10 +9,10 @@ import test from "node:test";
 import { historyLines } from "../../../src/tools/history/history-lines.ts";
 import { readKeyHistory } from "../../../src/tools/history/key-history.ts";
 import type { KeyVersion } from "../../../src/tools/history/key-version.ts";
-import { readOutcomes } from "../../../src/tools/history/outcomes/read-outcomes.ts";
 import { sourceOf } from "../../../src/readers/log/log-source.ts";
-import type { Outcome } from "../../../src/readers/log/inference/marks.ts";
-import { readLog, UTC } from "../../../src/tools/history/test-support/read-log.ts";
+import type { OutcomeJson } from "../../../src/readers/log/entries/known-outcome.ts";
+import { UTC } from "../../../src/readers/log/test-support/utc.ts";
+import { readLog } from "../../../src/tools/history/test-support/read-log.ts";
 import { nodePlatform } from "../../../src/base/platform/node/exports.ts";
 import { fileTimes } from "../../../src/base/platform/node/file-times.ts";
 import { runPages } from "../../manual/page.ts";
@@ -242,11 +242,10 @@ test("the marks on a log of etcd are its answers", { skip: skipReason() }, async
   await server.stop();
 
   const source = sourceOf(join(server.memberConfig.dataDir, "member", "wal"));
-  const options = { scratch: join(testServers.folder, "scratch"), onProgress: () => undefined };
-  const { admission } = await readOutcomes(d, source, options);
-  const { lines } = await readLog(d, source, { admission, json: true });
+  const scratch = join(testServers.folder, "scratch");
+  const { lines } = await readLog(d, source, { scratch, json: true });
   const shown = lines.slice(-answers.length).map((line) => {
-    const { outcome, error, succeeded } = JSON.parse(line) as Outcome;
+    const { outcome, error, succeeded } = JSON.parse(line) as OutcomeJson;
     return error === undefined ? String(succeeded ?? outcome) : ETCD_ERRORS[error];
   });
   assert.deepEqual(

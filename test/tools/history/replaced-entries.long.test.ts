@@ -14,7 +14,6 @@ import { readCommitted } from "../../../src/recovery/replay/committed-entries.ts
 import { replayTo } from "../../../src/recovery/replay/replay-to.ts";
 import { readEffects } from "../../../src/server/member/start/keys-against-log/entry-effects.ts";
 import {
-  bytesOf,
   machineOf,
   putRequest,
   timePassesUntil,
@@ -30,9 +29,10 @@ import {
   WalFixture,
 } from "../../../src/storage/wal/test-support/fixture.ts";
 import { LogBuilder } from "../../../src/storage/wal/test-support/log-builder.ts";
+import { readFinalEntries } from "../../../src/readers/log/entries/final-entries.ts";
+import type { LogEntry } from "../../../src/readers/log/entries/log-entry.ts";
 import { sourceOf } from "../../../src/readers/log/log-source.ts";
 import { readLog } from "../../../src/tools/history/test-support/read-log.ts";
-import { readTouching } from "../../../src/tools/history/touching-entries.ts";
 import { stretchesOf } from "../../../src/tools/undo/deduced/log-stretch.ts";
 import { walnut } from "../../support/binaries.ts";
 import { TestServers } from "../../support/servers.ts";
@@ -79,12 +79,13 @@ async function replayed(log: WalFixture, after = ORIGIN): Promise<string> {
   return [...texts, Object.values(next.value.end).join(" ")].join(", ");
 }
 
-async function historyOfKey(
-  log: WalFixture,
-): Promise<readonly { index: number; request: InternalRaftRequest }[]> {
-  const d = { ...machineOf(log.disk), timesOf: () => Promise.resolve(undefined) };
-  return (await readTouching(d, sourceOf(WAL_DIRECTORY), bytesOf("key"), 1003, () => undefined))
-    .entries;
+/** The final entries of a member that has applied entry 1003. */
+async function finalEntriesOf(log: WalFixture): Promise<LogEntry[]> {
+  const found: LogEntry[] = [];
+  const source = { ...sourceOf(WAL_DIRECTORY), committedTo: () => 1003 };
+  const onEntries = (entries: readonly LogEntry[]): void => void found.push(...entries);
+  await readFinalEntries(machineOf(log.disk), source, {}, { onEntries });
+  return found;
 }
 
 /** etcd saves the record last if committed entries arrive with the snapshot. */
@@ -111,7 +112,7 @@ for (const ownLast of [700, 1000, 1100]) {
         ["1-2", "1001-1003"],
       );
       assert.deepEqual(
-        (await historyOfKey(log)).map(({ index }) => index),
+        (await finalEntriesOf(log)).map(({ index }) => index),
         [1, 2, 1001, 1002, 1003],
       );
       assert.equal(
@@ -120,7 +121,7 @@ for (const ownLast of [700, 1000, 1100]) {
       );
       assert.match(
         (await readLog(log, WAL_DIRECTORY)).notes[0]!,
-        new RegExp(`^entries 3 to ${Math.min(ownLast, 1000)} may have had no effect`),
+        /^entries 3 to 1000 are not in this log: the member got their effects as a snapshot$/,
       );
       const { parts } = await readArchivedLog(log.disk, dirname(WAL_DIRECTORY), () => undefined);
       assert.deepEqual(
@@ -146,7 +147,7 @@ test("the index of db commits no entry that a later record replaces", async () =
   for (const crash of ["", "snapshot 1000@3, "]) {
     const log = logOf(`1-700@2, commit 2, ${crash}3-1003@3`);
     assert.equal(await replayed(log), "1-2@2, 3-1003@3, end");
-    assert.deepEqual((await historyOfKey(log))[2]!.request.put!.value, bytesOf("term 3"));
+    assert.equal((await finalEntriesOf(log))[2]!.term, 3);
   }
   assert.equal(await replayed(logOf("1-700@2, commit 2, snapshot 1000@3")), "1-2@2, end");
 });

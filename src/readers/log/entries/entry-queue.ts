@@ -177,6 +177,7 @@ export class EntryQueue {
       if (low <= entry.index && entry.index <= high) this.#replaced.add(entry);
     }
     if (lastIndex < this.lastIndex) this.#truncate(lastIndex);
+    this.lastIndex = lastIndex;
     this.#withdrawFrom(low);
   }
 }

@@ -18,6 +18,7 @@ import { silentLog } from "../../../base/platform/log.ts";
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
 import { EntryType } from "../../../base/proto/raft.ts";
 import { mebibytes } from "../../../base/units.ts";
+import { ROOT } from "../../../server/auth/caller.ts";
 import { readDatabaseFacts } from "../../../storage/data-directory/database-facts.ts";
 import type { Outcome } from "../../../storage/outcomes/outcome.ts";
 import { OutcomeReader, type Recorded } from "../../../storage/outcomes/reader.ts";
@@ -84,7 +85,7 @@ export async function readFinalEntries(
   // The reader always follows, since the end of the log may have to wait for the record.
   const logReader = new LogReader(dependencies, source.walDir, reading);
   await logReader.read({ fromIndex: options.fromIndex ?? 0, follow: true });
-  return reading.extent;
+  return reading.finish();
 }
 
 interface ReadingDependencies extends FinalDependencies {
@@ -136,11 +137,15 @@ class FinalReading extends IgnoringReceiver {
     this.#times = options.times;
     this.#isFollowing = options.follow ?? false;
     this.#fromIndex = options.fromIndex ?? 0;
-    this.#toIndex = options.toIndex ?? Infinity;
+    // A member that serves its log also has a few newer entries, whose outcomes are still to come.
+    const servedIndex = this.#isFollowing ? undefined : dependencies.source.committedTo?.();
+    this.#toIndex = Math.min(options.toIndex ?? Infinity, servedIndex ?? Infinity);
   }
 
-  get extent(): LogExtent {
+  /** Call it when the reading has ended. The wanted range may end within a gap. */
+  finish(): LogExtent {
     const { firstIndex, lastIndex } = this.#queue;
+    if (this.#isComplete && firstIndex > 0) this.#reportGapBefore(this.#nextIndex);
     return { firstIndex, lastIndex, isDamaged: this.#isDamaged };
   }
 
@@ -185,6 +190,7 @@ class FinalReading extends IgnoringReceiver {
     if (!isRequest) parts.kind = RequestField.none;
     this.#times?.onEntry(parts, data, index);
 
+    const isExpiry = parts.kind === RequestField.leaseRevoke && parts.hasSecondId;
     const hasId = parts.idHigh !== 0 || parts.idLow !== 0;
     this.#queue.push({
       type,
@@ -194,8 +200,8 @@ class FinalReading extends IgnoringReceiver {
       parts: isRequest ? parts : undefined,
       time: this.#times?.bounds() ?? UNKNOWN_TIME,
       member: hasId ? this.#dependencies.names.memberOf(parts.idHigh >>> 16) : undefined,
-      user: isRequest ? this.#userOf(parts, data) : "",
-      isExpiry: false,
+      user: isRequest && !isExpiry ? this.#userOf(parts, data) : "",
+      isExpiry,
       isCommitted: false,
       isRecorded: false,
       outcome: OPEN_OUTCOME,
@@ -210,7 +216,7 @@ class FinalReading extends IgnoringReceiver {
 
   /** Called at the end of the log. Returns whether to look for more. */
   override async onWait(): Promise<boolean> {
-    const { source, record } = this.#dependencies;
+    const { source } = this.#dependencies;
     const queue = this.#queue;
     if (!this.#isFollowing) this.#toIndex = Math.min(this.#toIndex, queue.lastIndex);
 
@@ -221,6 +227,7 @@ class FinalReading extends IgnoringReceiver {
     // 2. Release the rest, as far as there is no reason to wait for it.
     if (this.#isFollowing) {
       await this.#releaseFollowedEnd();
+      await this.#dependencies.receiver.onCaughtUp?.();
     } else {
       await this.#releaseEnd();
     }
@@ -229,13 +236,17 @@ class FinalReading extends IgnoringReceiver {
     // 3. Wait. The record is read before the log, so that the log has all entries of each block.
     this.#times?.onWait();
     await (source.waitForMore?.() ?? this.#sleep());
-    await record?.refresh();
+    await this.#refreshRecord();
     return true;
   }
 
+  /** The entry that leaves the queue next. */
+  get #nextIndex(): number {
+    return this.#queue.entries[0]?.index ?? this.#queue.lastIndex + 1;
+  }
+
   get #isComplete(): boolean {
-    const nextIndex = this.#queue.entries[0]?.index ?? this.#queue.lastIndex + 1;
-    return nextIndex > this.#toIndex;
+    return this.#nextIndex > this.#toIndex;
   }
 
   async #mayContinue(): Promise<boolean> {
@@ -319,10 +330,15 @@ class FinalReading extends IgnoringReceiver {
     const recorded = await record.read(headIndex);
     if (recorded.kind !== "end") return recorded;
 
-    const knownIndex = record.lastIndex;
-    await record.refresh();
-    if (record.lastIndex !== knownIndex) this.#recordSeenAtMs = this.#dependencies.clock.now();
+    await this.#refreshRecord();
     return record.read(headIndex);
+  }
+
+  async #refreshRecord(): Promise<void> {
+    const { record, clock } = this.#dependencies;
+    const knownIndex = record?.lastIndex;
+    await record?.refresh();
+    if (record?.lastIndex !== knownIndex) this.#recordSeenAtMs = clock.now();
   }
 
   /** Returns the index up to which the record will not get the entries at the head, or 0. */
@@ -363,14 +379,16 @@ class FinalReading extends IgnoringReceiver {
     let run: QueuedEntry[] = [];
     for (const entry of entries) {
       const { index } = entry;
-      const previousIndex = this.#releasedIndex;
-      if (index !== previousIndex + 1 || previousIndex === this.#queue.restoredIndex) {
+      const followsRestore = this.#releasedIndex === this.#queue.restoredIndex;
+      if (index !== this.#releasedIndex + 1 || followsRestore) {
         await this.#passOn(run);
         run = [];
-        this.#reportBreak(previousIndex, index);
+        if (followsRestore) this.#dependencies.receiver.onRestore?.();
+        this.#reportGapBefore(index);
       }
       this.#releasedIndex = index;
       this.#followNames(entry);
+      if (mayBeUnmarkedExpiry(entry)) entry.user = "";
       if (index >= this.#fromIndex && index <= this.#toIndex) run.push(entry);
     }
     await this.#passOn(run);
@@ -380,11 +398,9 @@ class FinalReading extends IgnoringReceiver {
     if (run.length > 0) await this.#dependencies.receiver.onEntries(run);
   }
 
-  #reportBreak(previousIndex: number, nextIndex: number): void {
+  #reportGapBefore(nextIndex: number): void {
     const { receiver } = this.#dependencies;
-    if (previousIndex === this.#queue.restoredIndex) receiver.onRestore?.();
-
-    const low = Math.max(previousIndex + 1, this.#queue.firstIndex);
+    const low = Math.max(this.#releasedIndex + 1, this.#queue.firstIndex);
     const high = nextIndex - 1;
     const isWanted = high >= this.#fromIndex && low <= this.#toIndex;
     if (low > high || !isWanted) return;
@@ -428,6 +444,11 @@ class FinalReading extends IgnoringReceiver {
     const { clock } = this.#dependencies;
     return new Promise((resolve) => void clock.after(POLL_INTERVAL_MS, resolve, "process"));
   }
+}
+
+/** etcd and Walnut 0.9 log an expiry exactly like a revocation by root, and they record nothing. */
+function mayBeUnmarkedExpiry({ isRecorded, parts, user }: QueuedEntry): boolean {
+  return !isRecorded && parts?.kind === RequestField.leaseRevoke && user === ROOT;
 }
 
 /** Returns the last entry that the member is known to have applied, and whether that can grow. */

@@ -28,7 +28,7 @@ export interface LogEntry extends Entry {
   readonly member: EntryMember | undefined;
   /**
    * The authenticated user, or else the name in the client's certificate. It is empty if there is
-   * neither, and for the expiry of a lease.
+   * neither, and for what is or may be the expiry of a lease.
    */
   readonly user: string;
   /** Whether the leader has revoked a lease because it had expired. etcd's entries do not show it. */
@@ -71,6 +71,8 @@ export interface EntryReceiver {
    * happens only in a followed log without a record. The new entries follow.
    */
   onReplaced?(range: IndexRange): void;
+  /** Called whenever a followed log has been read to its end. */
+  onCaughtUp?(): void | Promise<void>;
   /** Called between the chunks of the log, and at each poll. Returns false to end the reading. */
   onPause?(position: ReadPosition): boolean | Promise<boolean>;
 }

@@ -27,11 +27,6 @@ interface NamedMember {
 }
 
 export class MemberNames {
-  /**
-   * A counter that grows with each change of the members, so that a caller can tell when a cached
-   * name is outdated.
-   */
-  version = 0;
   readonly #membersByShortId = new Map<number, NamedMember>();
   /** The results of `memberOf` since the last change, so that entries share them. */
   readonly #entryMembers = new Map<number, EntryMember>();
@@ -70,9 +65,9 @@ export class MemberNames {
     return this.#membersByShortId.size === 1;
   }
 
-  /** Returns the short IDs of the members that are known now. */
-  shortIds(): Iterable<number> {
-    return this.#membersByShortId.keys();
+  /** The members that are known now. */
+  get members(): EntryMember[] {
+    return [...this.#membersByShortId.keys()].map((shortId) => this.memberOf(shortId));
   }
 
   /** Adds a member. An empty name does not replace a name that is already known. */
@@ -80,7 +75,6 @@ export class MemberNames {
     const shortId = shortIdOf(id);
     const knownName = this.#membersByShortId.get(shortId)?.name ?? "";
     this.#membersByShortId.set(shortId, { id, name: name === "" ? knownName : name });
-    this.version++;
     this.#entryMembers.clear();
   }
 
@@ -111,24 +105,10 @@ export class MemberNames {
     return member === undefined ? undefined : memberIdText(member.id);
   }
 
-  /**
-   * Whether a member has this name or hexadecimal ID. For an unknown member, only the short IDs are
-   * compared.
-   */
-  isMember(shortId: number, nameOrId: string): boolean {
-    if (shortId < 0) return false;
-    const member = this.#membersByShortId.get(shortId);
-    if (member?.name === nameOrId) return true;
-    if (!/^[0-9a-f]{4,16}$/i.test(nameOrId)) return false;
-    const id = BigInt(`0x${nameOrId}`);
-    return member === undefined ? shortIdOf(id) === shortId : member.id === id;
-  }
-
   /** Follows a configuration change. An update changes only peer URLs, so it keeps the name. */
   onConfChange(data: Uint8Array): void {
     try {
       const { type, nodeId, context } = decodeConfChange(data);
-      this.version++;
       if (type === ConfChangeType.removeNode) {
         this.#membersByShortId.delete(shortIdOf(nodeId));
         this.#entryMembers.clear();
@@ -150,6 +130,20 @@ export class MemberNames {
     const published = publishedAttributes(parts, bytes, dataStart, dataEnd);
     if (published !== undefined) this.add(published.id, published.name);
   }
+}
+
+/**
+ * Whether a member has this name or hexadecimal ID. For an unknown member, only the short IDs are
+ * compared.
+ */
+export function isMember(member: EntryMember | undefined, nameOrId: string): boolean {
+  if (member === undefined) return false;
+  if (member.name === nameOrId) return true;
+  if (!/^[0-9a-f]{4,16}$/i.test(nameOrId)) return false;
+  const id = BigInt(`0x${nameOrId}`);
+  return member.id === undefined
+    ? shortIdOf(id) === member.shortId
+    : member.id === memberIdText(id);
 }
 
 function shortIdOf(id: bigint): number {

@@ -42,6 +42,8 @@ export interface EntryOptions extends EntryRange {
   readonly needsOutcome?: ((entry: LogEntry) => boolean) | undefined;
   /** Whether a log of any size is replayed. */
   readonly isThorough?: boolean | undefined;
+  /** Whether the inference leaves out its slow passes over a long log. */
+  readonly isQuick?: boolean | undefined;
   /**
    * The path of a scratch file. Further files are made beside it, and all are removed at the end.
    * Without a path, outcomes come only from the record.
@@ -63,7 +65,7 @@ export interface ReadingStart {
 
 export interface ReadEntries extends LogExtent {
   readonly names: MemberNames;
-  /** Whether a replay was skipped for its size, so that `isThorough` may tell more. */
+  /** Whether a replay or passes of the inference were left out, because the log is long. */
   readonly isCutShort: boolean;
   /** Sentences for the user about the files that could not be read. */
   readonly problems: readonly string[];
@@ -96,6 +98,7 @@ export async function readEntries(
       onDamage: (damage) => receiver.onDamage?.(damage),
       onRestore: () => receiver.onRestore?.(),
       onReplaced: (range) => receiver.onReplaced?.(range),
+      onCaughtUp: () => receiver.onCaughtUp?.(),
       onPause: (position) => receiver.onPause?.(position) ?? true,
     },
   );
@@ -126,7 +129,7 @@ class Derivation {
     if (this.#derived === undefined) return { isCutShort: false, problems: [] };
     const { replayed, inferred } = this.#derived;
     const problems = new Set([...inferred.problems, ...replayed.problems]);
-    return { isCutShort: replayed.isCutShort, problems: [...problems] };
+    return { isCutShort: replayed.isCutShort || inferred.isCutShort, problems: [...problems] };
   }
 
   /** Returns the entries with all that is known about their outcomes. */

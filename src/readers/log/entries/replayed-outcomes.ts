@@ -59,7 +59,7 @@ export class ReplayedOutcomes {
   }
 
   /** Returns the outcome of an entry if it was replayed. Ask in the order of the log. */
-  maybeOutcomeOf({ index, type }: LogEntry): KnownOutcome | undefined {
+  maybeOutcomeOf({ index, type }: Pick<LogEntry, "index" | "type">): KnownOutcome | undefined {
     while (this.#blocks.length > 0 && this.#blocks[0]!.lastIndex < index) {
       this.#blocks.shift();
       this.#headOutcomes = undefined;
@@ -204,16 +204,8 @@ async function replayFrom(
     onProgress: ({ bytesDone, bytesTotal }) => {
       pause = onProgress(bytesDone, bytesTotal);
     },
-    onEntry: ({ entry, rejection, response, hasChanges, revision }) => {
-      const succeeded = (response as { succeeded?: boolean } | undefined)?.succeeded;
-      const outcome = {
-        rejection: rejection?.code,
-        branches: succeeded === undefined ? [] : [succeeded],
-        foundCounts: [],
-        deletedKeys: undefined,
-        hasChanges,
-        revision,
-      };
+    onEntry: ({ entry, outcome: outcomeOf }) => {
+      const outcome = outcomeOf();
       const { index } = entry;
       const recordedRevision = anchors.get(index);
       if (recordedRevision !== undefined && !isContradicted) {

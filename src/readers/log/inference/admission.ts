@@ -1,7 +1,7 @@
 /**
  * Decides which requests of a log the server has admitted, without knowing any key. A request is
  * admitted if no permission check and no alarm has rejected it. This is the first step in finding
- * the outcomes that `walnut log` and `walnut history` show (`read-outcomes.ts`).
+ * the outcomes that `walnut log` and `walnut history` show (`infer-outcomes.ts`).
  *
  * Most rejections depend only on four small tables: users and roles, alarms, leases, and members.
  * This file follows a log with such tables (`admission-tables.ts`), and gives each entry a mark,

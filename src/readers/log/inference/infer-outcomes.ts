@@ -38,9 +38,14 @@ import { Stretch } from "./stretch.ts";
 const MEMORY_BYTES_PER_KEY = kibibytes(8);
 const KEYS_MAX = 250_000;
 
+/** The passes over this many entries take several seconds. */
+const QUICK_ENTRIES_MAX = 50_000;
+
 export interface InferOptions {
   /** The path of a scratch file. The caller removes it, and its `liveCopyOf`. */
   readonly scratch: string;
+  /** Whether a long log gets only its admissions inferred, which takes one pass. */
+  readonly isQuick?: boolean | undefined;
   /** The inference waits for a returned promise. */
   readonly onProgress: (done: number, total: number) => void | Promise<void>;
 }
@@ -55,6 +60,8 @@ export interface InferredOutcomes {
   replayableTo(baseIndex: number): number;
   /** The source's databases, oldest first. */
   readonly databases: readonly BaseFile[];
+  /** Whether `isQuick` has left passes out. */
+  readonly isCutShort: boolean;
   /** Sentences for the user about the files that could not be used. */
   readonly problems: readonly string[];
 }
@@ -72,6 +79,7 @@ export async function inferOutcomes(
 class Inference implements InferredOutcomes {
   readonly databases: BaseFile[] = [];
   readonly problems: string[] = [];
+  isCutShort = false;
 
   readonly #dependencies: ReplayDependencies;
   readonly #source: LogSource;
@@ -87,8 +95,16 @@ class Inference implements InferredOutcomes {
 
   async run(): Promise<void> {
     // The databases are read first, so that the log of a running member has all their entries.
-    this.#admission = new Admission([new KnownState(), ...(await this.#readDatabases())]);
-    await this.#survey();
+    await this.#findDatabases();
+    await this.#survey(new Map());
+
+    // Some outcomes depend on whether etcd or Walnut received the request. If the entry from a
+    // process's start is purged, only many of its request IDs show that it was Walnut, for which
+    // `senders` has `clock`. A second survey knows that from the first entry on.
+    const { lacksSender, senders } = this.#admission;
+    if (lacksSender && senders.values().some((sender) => sender === "clock")) {
+      await this.#survey(senders);
+    }
 
     for (const stretch of this.#stretches) {
       if (!stretch.needsPass) continue;
@@ -117,42 +133,60 @@ class Inference implements InferredOutcomes {
     return this.#admission.replayableTo(baseIndex);
   }
 
-  /** Finds the databases that have a consistent index, and returns their states, oldest first. */
-  async #readDatabases(): Promise<KnownState[]> {
+  /** Finds the databases that have a consistent index, oldest first. */
+  async #findDatabases(): Promise<void> {
     const dependencies = this.#dependencies;
-    const states: KnownState[] = [];
     for (const path of new Set([this.#source.base, this.#source.db])) {
       if (path === undefined || (await dependencies.disk.stat(path))?.kind !== "file") continue;
       try {
         const file = await readOrCopy(dependencies, path, liveCopyOf(this.#options.scratch));
-        if (file.consistentIndex === 0) continue;
+        if (file.consistentIndex > 0) this.databases.push(file);
+      } catch (error) {
+        this.#noteError(error);
+      }
+    }
+    this.databases.sort((a, b) => a.consistentIndex - b.consistentIndex);
+  }
+
+  /** Reads a fresh state from each database, because a survey changes it. Drops unreadable ones. */
+  async #readStates(): Promise<KnownState[]> {
+    const states: KnownState[] = [];
+    for (const file of this.databases.splice(0)) {
+      try {
         states.push(
-          await withDatabaseFile(dependencies, file.path, (read) => new KnownState(tableOf(read))),
+          await withDatabaseFile(
+            this.#dependencies,
+            file.path,
+            (read) => new KnownState(tableOf(read)),
+          ),
         );
         this.databases.push(file);
       } catch (error) {
         this.#noteError(error);
       }
     }
-    this.databases.sort((a, b) => a.consistentIndex - b.consistentIndex);
-    return states.sort((a, b) => a.index - b.index);
+    return states;
   }
 
-  /** Reads the log once, to find its stretches and its keys, and which requests were admitted. */
-  async #survey(): Promise<void> {
+  /** Reads the log, to find its stretches and its keys, and which requests were admitted. */
+  async #survey(senders: Admission["senders"]): Promise<void> {
+    this.#admission = new Admission([new KnownState(), ...(await this.#readStates())], senders);
     const stretches = this.#stretches;
+    stretches.length = 0;
     const appliedIndex = this.databases.at(-1)?.consistentIndex ?? 0;
     const memoryBytes = this.#dependencies.memoryLimitBytes?.() ?? Infinity;
     let keysLeft = Math.min(KEYS_MAX, memoryBytes / MEMORY_BYTES_PER_KEY);
+    let entriesLeft = this.#options.isQuick === true ? QUICK_ENTRIES_MAX : Infinity;
 
     const onEntry = (entry: LogEntry): void => {
       const { index, term, isCommitted } = entry;
       if (!isCommitted && index > appliedIndex) return;
+      this.#admission.follow(entry);
+      if (--entriesLeft < 0) return;
       if (stretches.at(-1)?.lastIndex !== index - 1) {
         keysLeft -= stretches.at(-1)?.keyCount ?? 0;
         stretches.push(new Stretch(index, keysLeft));
       }
-      this.#admission.follow(entry);
       stretches.at(-1)!.survey(term, requestOf(entry), recordOf(entry));
     };
     await this.#readLog({}, onEntry, () => {
@@ -160,6 +194,9 @@ class Inference implements InferredOutcomes {
       for (const stretch of stretches) stretch.startsEmpty = false;
     });
     this.#admission.end();
+
+    this.isCutShort = entriesLeft < 0;
+    if (this.isCutShort) stretches.length = 0;
   }
 
   async #prepare(stretch: Stretch): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * A log does not record whether a request has succeeded, so `walnut log` and `walnut history` work
- * that out (`read-outcomes.ts`). A mark says what is known about the outcome of one request. This
+ * that out (`infer-outcomes.ts`). A mark says what is known about the outcome of one request. This
  * file defines the marks, stores them at one byte per entry, and turns them into words and JSON.
  */
 

@@ -1,9 +1,13 @@
 /** The command table's entries for `log` and `history`, with flags and help. */
 import type { Entry } from "../../../cli/command/command.ts";
-import { parseLeaseId, parsePoint, POINT_HELP } from "../../../cli/command/flag-values.ts";
+import {
+  checkNamespace,
+  parseLeaseId,
+  parsePoint,
+  POINT_HELP,
+} from "../../../cli/command/flag-values.ts";
 import {
   BACKUP_SOURCE,
-  CLUSTER_DIR,
   CONNECTION,
   endpointsFlag,
   orOwnBackup,
@@ -14,18 +18,23 @@ import {
 } from "../../../cli/command/shared-flags.ts";
 
 export const LOG_ENTRY = {
-  summary: "List the write requests in a data directory, with time and user",
+  summary: "List the write requests of a cluster, with time, user and outcome",
   examples: [
     "walnut log default.etcd --prefix app/ --from 14:00 --to 14:05",
-    "walnut log default.etcd --follow",
+    'walnut log --cluster-dir prod --namespace shop --from "10m ago" --changes',
+    "walnut log --endpoints https://10.0.0.1:2379 --user root --from now --follow",
   ],
-  arguments: { "[dir]": orOwnBackup(SOURCE_HELP.logOrBackup) },
-  withoutSource: "backup",
+  arguments: { "[dir]": `${orOwnBackup(SOURCE_HELP.logOrBackup)}, or else its running members` },
+  withoutSource: "log",
   flags: {
     ...WAL_DIR,
-    "--key <key>": "only requests that can change this key",
+    "--only-key <key>": "only requests that can change this key",
     "--prefix <prefix>": "only requests that can change a key with this prefix",
-    "--user <name>": "only requests of this user",
+    "--namespace <name>": {
+      help: "only requests that can change this Kubernetes namespace, or an object in it",
+      parse: checkNamespace,
+    },
+    "--only-user <name>": "only requests of this user",
     "--lease <id>": {
       help: "only requests that concern this lease",
       parse: parseLeaseId,
@@ -36,16 +45,23 @@ export const LOG_ENTRY = {
       help: "where to end, in the same forms as --from",
       parse: parsePoint,
     },
-    "--revisions": "print the revision that each request made; replays the log",
+    "--changes": "show what each put changed in its value; reads the whole log",
     "--all-outcomes":
-      "work out the outcomes that depend on keys in a long log, too; this is slower",
+      "work out the outcomes and revisions that the member has not recorded in a long log, too; this is slower",
+    "--revisions": "the same as --all-outcomes",
     "--base <file>":
-      "for revisions and outcomes: a snapshot from which the log continues, if it does not begin at entry 1",
-    "--follow": "continue with what a running member appends",
+      "for such outcomes: a snapshot from which the log continues, if it does not begin at entry 1",
+    "--follow": "continue with what a running member applies",
     "--json": "print a JSON object for each request",
     ...SHOW_LOG_SECRETS,
     ...BACKUP_SOURCE,
-    ...CLUSTER_DIR,
+    "--endpoints <urls>": endpointsFlag("read the log of this running cluster"),
+    ...CONNECTION,
+    // These two flags of a connection also select requests (`resolveSelection` in `log.ts`).
+    "--key <value>":
+      "the same as --only-key; with --cert: the file with the private key of that certificate",
+    "--user <value>":
+      "the same as --only-user; with --endpoints: the user to log in as, or USER:PASSWORD",
   },
   load: async () => (await import("./log.ts")).log,
 } as const satisfies Entry;

@@ -101,15 +101,15 @@ export async function maybeRevisionForEntry(
 ): Promise<number | undefined> {
   const { disk } = platform;
   const { logSourceOf } = await import("../../../readers/log/log-source.ts");
-  const { revisionUpTo } = await import("../revision-up-to.ts");
+  const { revisionUpTo } = await import("../../../readers/log/entries/revision-search.ts");
   const log = await logOf(disk, source, await maybeSourceAt(disk, walDirFlag));
   const logSource = {
     ...(await logSourceOf(disk, log)),
     viewOf: (path: string) => openView(disk, path),
   };
 
-  const found = await withScratch("Searching", ({ onProgress }) =>
-    revisionUpTo({ ...platform, timesOf: fileTimes }, logSource, index, { onProgress }),
+  const found = await withScratch("Searching", ({ scratch }, onProgress) =>
+    revisionUpTo({ ...platform, timesOf: fileTimes }, logSource, index, { scratch, onProgress }),
   );
   if (found === undefined) return undefined;
   note(

@@ -1,11 +1,8 @@
 /**
  * `walnut log` prints what has happened in a cluster, and who did it, from the write-ahead log of a
- * data directory, an archive or a backup (docs/reference/history.md#walnut-log-and-walnut-history).
- * It changes nothing, so a member may be running on the directory.
- *
- * The log has the requests, but neither their outcomes nor their revisions. So `tools/history`
- * reads it in up to three passes: for the revisions if they are asked for, for the outcomes, and
- * for the output.
+ * running cluster, a data directory, an archive or a backup
+ * (docs/reference/history.md#walnut-log-and-walnut-history). It changes nothing, so a member may be
+ * running on the directory.
  *
  * The exit code is 1 if a part of the log is damaged or the command has failed, and otherwise 0.
  */
@@ -14,18 +11,14 @@ import { maybeEntryDespiteClock } from "../../../backup/archive/arrival-times.ts
 import { utf8FromText } from "../../../base/binary/text.ts";
 import { type KeyInterval, intervalOfKey, intervalOfPrefix } from "../../../base/key-ranges.ts";
 import { fileTimes } from "../../../base/platform/node/file-times.ts";
-import { readDatabaseBeside } from "../../doctor/directory/log-verdict.ts";
-import { writeLog } from "../log-lines.ts";
-import { type LogSource, logSourceOf } from "../../../readers/log/log-source.ts";
-import { readOutcomes } from "../outcomes/read-outcomes.ts";
-import { indexOfRevision, readRevisions } from "../revisions.ts";
-import { logOf } from "../../../readers/source/source-parts.ts";
+import { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import type { NodePlatform, OwnContext } from "../../../cli/command/command.ts";
 import type { Point } from "../../../cli/command/flag-values.ts";
+import type { ClusterNameFlags } from "../../../cli/connection/named-cluster.ts";
+import { badArguments } from "../../../cli/io/failure.ts";
 import { isOutputLost, writePacedOutput } from "../../../cli/io/output.ts";
 import { LOCAL_TIME, noteZoneFault } from "../../../cli/print/local-time.ts";
 import { note } from "../../../cli/print/print.ts";
-import { openBar } from "../../../cli/print/progress.ts";
 import {
   type BackupFlags,
   backupPointOf,
@@ -35,20 +28,34 @@ import type { LocalSource } from "../../../cli/sources/fetched-backup.ts";
 import { withCurrentLog } from "../../../cli/sources/local-source.ts";
 import { openView } from "../../../cli/sources/open-view.ts";
 import { withoutSyncs, withScratch } from "../../../cli/sources/scratch.ts";
-import { maybeSourceAt, sourceAt } from "../../../cli/sources/source.ts";
+import { maybeSourceAt, sourceOrClusterAt } from "../../../cli/sources/source.ts";
+import { maybeClusterDir } from "../../../config/cluster-dir/layout.ts";
+import { findRevision } from "../../../readers/log/entries/revision-search.ts";
+import { type LogSource, logSourceOf } from "../../../readers/log/log-source.ts";
+import type { RemoteLog } from "../../../readers/remote/remote-log.ts";
+import { logOf } from "../../../readers/source/source-parts.ts";
+import type { Source } from "../../../readers/source/source.ts";
+import { HistoryError } from "../errors.ts";
+import { LogPrinter, type LogSummary, type OpenedLog } from "../log-lines.ts";
+import type { ReadValue } from "../value-tracker.ts";
 
 const EXIT_FAILED = 1;
 
-interface LogFlags extends BackupFlags {
+interface LogFlags extends BackupFlags, ClusterNameFlags {
   readonly walDir?: string;
   readonly base?: string;
-  readonly key?: string;
+  readonly [connectionFlag: string]: unknown;
+  readonly key?: string | undefined;
+  readonly onlyKey?: string | undefined;
   readonly prefix?: string;
-  readonly user?: string;
+  readonly namespace?: string;
+  readonly user?: string | undefined;
+  readonly onlyUser?: string | undefined;
   readonly lease?: bigint;
   readonly member?: string;
   readonly from?: Point;
   readonly to?: Point;
+  readonly changes: boolean;
   readonly revisions: boolean;
   readonly allOutcomes: boolean;
   readonly follow: boolean;
@@ -56,167 +63,224 @@ interface LogFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
-/** The log to read, with what each pass over it needs. */
-interface OpenedLog {
-  readonly dependencies: NodePlatform & { readonly timesOf: typeof fileTimes };
-  readonly source: LogSource;
-  /** The entries up to this index are known to be committed, because `db` has applied them. */
-  readonly committedTo: number;
+/** The wanted part of a log. */
+interface Range {
+  readonly from?: Point | undefined;
+  readonly to?: Point | undefined;
+  /** Whether the files are only that part of a backup. */
+  readonly isExcerpt?: boolean | undefined;
+}
+
+/** What one run of the command works with. */
+interface Run {
+  readonly platform: NodePlatform;
+  readonly flags: LogFlags;
+  readonly scratch: string;
+  readonly showProgress: (done: number, total: number) => void;
 }
 
 /** Runs the command, and returns its exit code. */
 export async function log(
   context: OwnContext,
   [given]: [string],
-  flags: LogFlags,
+  givenFlags: LogFlags,
 ): Promise<number> {
   const platform = withoutSyncs(context.platform);
-  const { from, to } = flags;
+  const { from, to, endpoints, clusterDir } = givenFlags;
   if (from !== undefined && to !== undefined && isCertainlyAfter(from, to)) return rejectOrder();
-  if (!flags.json) noteZoneFault();
+  if (!givenFlags.json) noteZoneFault();
 
-  const source = await sourceAt(platform.disk, given);
+  const source = await sourceOrClusterAt(platform.disk, given, { endpoints, clusterDir });
+  const flags = resolveSelection(givenFlags, source);
+  const withRun = (print: (run: Run) => Promise<number>): Promise<number> =>
+    withScratch(
+      "Reading",
+      ({ scratch }, showProgress) => print({ platform, flags, scratch, showProgress }),
+      true,
+    );
+
+  if (source.kind === "server") return withRun((run) => printRunningLog(run, source.given));
   checkBackupFlags([source], flags, {
     "--base": flags.base,
     "--follow": flags.follow ? true : undefined,
   });
 
-  // The outcomes of the requests depend on the state before them, so a backup must also supply a
-  // snapshot from which that state can be replayed.
+  // A backup has no record of outcomes, so it must also supply a snapshot for a replay.
   const need = {
     kind: "log",
     from: backupPointOf(from),
     to: backupPointOf(to, "last"),
     isReplayed: true,
   } as const;
-  return withCurrentLog(platform, source, flags, need, (local) => printLog(platform, local, flags));
+  return withCurrentLog(platform, source, flags, need, (local) =>
+    withRun((run) => printLocalLog(run, local)),
+  );
 }
 
-async function printLog(
-  platform: NodePlatform,
-  local: LocalSource,
-  flags: LogFlags,
-): Promise<number> {
-  const from = await correctForClock(platform, local, flags.from, "first");
-  const to = await correctForClock(platform, local, flags.to, "last");
-  const opened = await openLog(platform, local, flags);
-  const { dependencies, source, committedTo } = opened;
-
-  // 1. Replay the log for the revision of each entry.
-  const revisions = flags.revisions ? await replayRevisions(opened, local) : undefined;
-
-  // 2. Find the entries to show. A period without any entries is not in the wrong order.
-  const fromIndex = await maybeIndexOf(opened, from);
-  const toIndex = await maybeIndexOf(opened, to);
-  const hasTime = flags.from?.kind === "time" || flags.to?.kind === "time";
-  if (!hasTime && (fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
-
-  const keys = maybeKeysOf(flags);
-  const selection = {
-    ...(keys === undefined ? {} : { keys }),
-    ...(flags.user === undefined ? {} : { user: utf8FromText(flags.user) }),
-    ...(flags.lease === undefined ? {} : { lease: flags.lease }),
-    ...(fromIndex === undefined ? {} : { fromIndex }),
-    ...(toIndex === undefined ? {} : { toIndex }),
-    committedTo,
-  };
-
-  // 3. Find out which of those requests the server has rejected.
-  const isThorough = flags.allOutcomes || flags.revisions;
-  const { admission, isCutShort, problems } = await withScratch(
-    "Checking",
-    ({ scratch }, onProgress) =>
-      readOutcomes(dependencies, source, { ...selection, isThorough, scratch, onProgress }),
-    true,
-  );
-  for (const problem of problems) note(problem);
-  if (isCutShort) {
-    note(
-      "this log is long, so outcomes that depend on keys are shown as unknown: add --all-outcomes",
-    );
+/**
+ * Decides whether `--key` and `--user` select requests, or belong to the connection.
+ *
+ * A private key comes with its certificate. A login is for a cluster that is named by its URLs,
+ * since files need none, and a cluster directory has a certificate.
+ */
+function resolveSelection(flags: LogFlags, source: Source): LogFlags {
+  const { key, onlyKey, cert, user, onlyUser, endpoints, clusterDir } = flags;
+  let resolved = flags;
+  if (key !== undefined && cert === undefined) {
+    if (onlyKey !== undefined) throw badArguments("give only one of --key and --only-key");
+    resolved = { ...resolved, key: undefined, onlyKey: key };
   }
 
-  // 4. Print the lines. On a terminal, they show the progress themselves.
-  using bar = process.stdout.isTTY ? undefined : openBar("Reading");
-  const { damaged, isMemberUnknown } = await writeLog(
-    { ...dependencies, timeText: LOCAL_TIME },
-    source,
-    {
-      ...selection,
-      ...(flags.member === undefined ? {} : { member: flags.member }),
-      ...(from?.kind === "time" ? { fromMs: from.first } : {}),
-      ...(to?.kind === "time" ? { toMs: to.last } : {}),
-      ...(revisions === undefined ? {} : { revisionOf: (index) => revisions.of(index) }),
-      admission,
-      isExcerpt: local.isExcerpt === true,
-      follow: flags.follow,
-      json: flags.json,
-      heading: true,
-      showSecrets: flags.showSecrets,
-    },
-    {
-      write: async (lines) => {
-        await writePacedOutput(lines);
-        return !isOutputLost();
-      },
-      note,
-      progress: (bytesRead, bytesTotal) => bar?.show(bytesRead, bytesTotal),
-    },
-  );
-  return damaged || local.hasGap || isMemberUnknown ? EXIT_FAILED : 0;
+  const hasUrls = endpoints !== undefined || maybeClusterDir(clusterDir, process.env) === undefined;
+  if (user !== undefined && (source.kind !== "server" || !hasUrls)) {
+    if (onlyUser !== undefined) throw badArguments("this source needs no login: leave out --user");
+    resolved = { ...resolved, user: undefined, onlyUser: user };
+  }
+  return resolved;
 }
 
-async function openLog(
-  platform: NodePlatform,
-  local: LocalSource,
-  { walDir, base }: LogFlags,
-): Promise<OpenedLog> {
+async function printLocalLog(run: Run, local: LocalSource): Promise<number> {
+  const { platform, flags } = run;
   const { disk } = platform;
-  const files = await logOf(disk, local.source, await maybeSourceAt(disk, walDir));
+  const files = await logOf(disk, local.source, await maybeSourceAt(disk, flags.walDir));
   const source: LogSource = {
     ...(await logSourceOf(disk, files)),
     ...local.members,
+    ...baseOf(flags),
     viewOf: (path) => openView(disk, path),
-    ...(base === undefined ? {} : { base: resolve(base) }),
   };
-  const database = await readDatabaseBeside(platform, files.layout);
+  const dependencies = { ...platform, timesOf: fileTimes };
+
+  const from = await correctForClock(platform, local, flags.from, "first");
+  const to = await correctForClock(platform, local, flags.to, "last");
+  const opened = { dependencies, source };
+  const printer = await maybeMakePrinter(run, opened, { from, to, isExcerpt: local.isExcerpt });
+  if (printer === undefined) return rejectOrder();
+
+  const exitCode = exitCodeOf(await printer.print(opened));
+  return local.hasGap ? EXIT_FAILED : exitCode;
+}
+
+async function printRunningLog(run: Run, endpoints: string): Promise<number> {
+  const { platform, flags } = run;
+  const { withRunningLog } = await import("../../../cli/sources/running-log.ts");
+
+  // If a followed member is lost, the same printer goes on with the log of another member.
+  let printer: LogPrinter | undefined;
+  return withRunningLog(platform, endpoints, flags, { follows: flags.follow }, async (remote) => {
+    const opened = openedOf(run, remote);
+    printer ??= await maybeMakePrinter(run, opened, flags);
+    return printer === undefined ? rejectOrder() : exitCodeOf(await printer.print(opened));
+  });
+}
+
+function openedOf(run: Run, remote: RemoteLog): OpenedLog {
   return {
-    dependencies: { ...platform, timesOf: fileTimes },
-    source,
-    committedTo: database.kind === "read" ? database.facts.consistentIndex : 0,
+    dependencies: { ...run.platform, disk: remote.disk, timesOf: remote.timesOf },
+    source: { ...remote.source, ...baseOf(run.flags) },
+    readValue: valueReaderOf(remote),
+    otherLogs: (read) => remote.readOthers((other) => read(openedOf(run, other))),
   };
 }
 
-/** Replays the log for `--revisions`, with a note if the replay covers only its later part. */
-async function replayRevisions(
-  { dependencies, source, committedTo }: OpenedLog,
-  local: LocalSource,
-): ReturnType<typeof readRevisions> {
-  const revisions = await withScratch("Replaying", (options) =>
-    readRevisions(dependencies, source, options, committedTo),
-  );
-  const startsAtSnapshot = revisions.firstIndex !== 1 && source.base !== undefined;
-  const isBackup = local.timeline !== undefined;
-  if (startsAtSnapshot && !isBackup) {
-    note(`revisions are shown only for the entries after the snapshot ${source.base}`);
-  }
-  return revisions;
+/** Returns undefined if the range is in the wrong order. */
+async function maybeMakePrinter(
+  run: Run,
+  opened: OpenedLog,
+  { from, to, isExcerpt = false }: Range,
+): Promise<LogPrinter | undefined> {
+  const { flags, scratch, showProgress } = run;
+  const fromIndex = await maybeIndexOf(run, opened, from, "first");
+  const toIndex = await maybeIndexOf(run, opened, to, "last");
+  // A period without any entries is not in the wrong order.
+  const hasTime = flags.from?.kind === "time" || flags.to?.kind === "time";
+  if (!hasTime && (fromIndex ?? 0) > (toIndex ?? Infinity)) return undefined;
+
+  const { namespace, lease, member, follow, json, showSecrets } = flags;
+  const options = {
+    keys: maybeKeysOf(flags),
+    namespace,
+    user: flags.onlyUser,
+    lease,
+    member,
+    fromIndex,
+    toIndex,
+    fromMs: from?.kind === "time" ? from.first : undefined,
+    toMs: to?.kind === "time" ? to.last : undefined,
+    follow,
+    json,
+    heading: true,
+    showSecrets,
+    showsChanges: flags.changes,
+    isExcerpt,
+    isThorough: flags.allOutcomes || flags.revisions,
+    scratch,
+  };
+  return new LogPrinter(options, {
+    timeText: LOCAL_TIME,
+    write: async (lines) => {
+      await writePacedOutput(lines);
+      return !isOutputLost();
+    },
+    note,
+    progress: (phase, done, total) => {
+      // On a terminal, the lines show the progress of the reading themselves.
+      if (phase === "outcomes" || !process.stdout.isTTY) showProgress(done, total);
+    },
+  });
 }
 
-/** Returns the index for an index or a revision. A time is compared with each entry later. */
+/**
+ * Returns the index for an index or a revision. A time is compared with each entry later.
+ *
+ * @param edge whether the point is the first or the last of the range
+ * @throws HistoryError `HISTORY_REVISION_NOT_FOUND`
+ */
 async function maybeIndexOf(
+  { scratch, showProgress }: Run,
   { dependencies, source }: OpenedLog,
   point: Point | undefined,
+  edge: "first" | "last",
 ): Promise<number | undefined> {
   if (point === undefined || point.kind === "time") return undefined;
   if (point.kind === "index") return point.index;
-  return withScratch("Searching", (options) =>
-    indexOfRevision(dependencies, source, point.revision, options),
-  );
+
+  const { revision } = point;
+  // An empty database has revision 1 before its first entry.
+  if (revision === 1) return 0;
+  const options = { scratch, onProgress: showProgress };
+  const place = await findRevision(dependencies, source, revision, options);
+  if (place.kind === "entry") return place.index;
+  if (place.kind === "older" && edge === "first") return place.firstIndex - 1;
+
+  let detail = `no entry of the log is known to have made revision ${revision}: give an index or a time, or an older snapshot in --base`;
+  if (place.kind === "older") detail = `the log begins after revision ${revision}: read a backup`;
+  if (place.kind === "newer") {
+    detail = `the log ends at revision ${place.lastRevision}, before revision ${revision}`;
+  }
+  throw new HistoryError("HISTORY_REVISION_NOT_FOUND", detail);
 }
 
-function maybeKeysOf({ key, prefix }: LogFlags): KeyInterval | undefined {
-  if (key !== undefined) return intervalOfKey(utf8FromText(key));
+/** Asks the member for the old values that are older than its log. */
+function valueReaderOf({ client }: RemoteLog): ReadValue {
+  return async (key, revision) => {
+    const request = RangeRequest.fromPartial({ key, revision, serializable: true });
+    // The revision may be compacted. A lost member shows at the next read of its log.
+    const response = await client.range(request).catch(() => undefined);
+    return response?.kvs[0]?.value;
+  };
+}
+
+function baseOf({ base }: LogFlags): Pick<LogSource, "base"> {
+  return base === undefined ? {} : { base: resolve(base) };
+}
+
+function exitCodeOf({ isDamaged, isMemberUnknown }: LogSummary): number {
+  return isDamaged || isMemberUnknown ? EXIT_FAILED : 0;
+}
+
+function maybeKeysOf({ onlyKey, prefix }: LogFlags): KeyInterval | undefined {
+  if (onlyKey !== undefined) return intervalOfKey(utf8FromText(onlyKey));
   return prefix === undefined ? undefined : intervalOfPrefix(utf8FromText(prefix));
 }
 

@@ -12,10 +12,8 @@ import {
   type Fields,
 } from "../../../readers/kubernetes/test-support/stored-object.ts";
 import { indexAtTime } from "../../../readers/log/times/index-at-time.ts";
-import type { LogDependencies } from "../log-lines.ts";
-import { sourceOf } from "../../../readers/log/log-source.ts";
+import type { EntryDependencies } from "../../../readers/log/entries/read-entries.ts";
 import { readLog } from "../test-support/read-log.ts";
-import { readTouching } from "../touching-entries.ts";
 
 const START = Date.UTC(2026, 11, 21, 14) / 1000;
 type Request = Parameters<typeof InternalRaftRequest.fromPartial>[0];
@@ -72,14 +70,11 @@ async function writeCluster(requests: Readonly<Record<number, Request[]>>): Prom
   return fixture;
 }
 
-function machineOf(
-  { disk, log }: WalFixture,
-  modifiedMs?: number,
-): Omit<LogDependencies, "timeText"> {
+function machineOf({ disk }: WalFixture, modifiedMs?: number): EntryDependencies {
   const clock = Object.assign(new PassingClock(), { wallNow: () => (START + 1000) * 1000 });
-  const timesOf: LogDependencies["timesOf"] = () =>
+  const timesOf: EntryDependencies["timesOf"] = () =>
     Promise.resolve(modifiedMs === undefined ? undefined : { modifiedMs, createdMs: 0 });
-  return { disk, log, clock, timesOf };
+  return { disk, clock, timesOf };
 }
 
 const POD = "/registry/pods/shop/web-1";
@@ -105,7 +100,7 @@ test("entries of an aged log are dated by the leases around them, across its seg
   const { lines } = await readLog(d, WAL_DIRECTORY);
   assert.ok(
     lines.includes(
-      "32  2026-12-21 between 14:01:00 and 14:01:04  \u00e2\u0080\u00a6694d  -  delete Pod shop/web-1",
+      "32  ??  2026-12-21 between 14:01:00 and 14:01:04  \u00e2\u0080\u00a6694d  -  delete Pod shop/web-1",
     ),
   );
   assert.deepEqual(
@@ -123,14 +118,6 @@ test("entries of an aged log are dated by the leases around them, across its seg
     high: 32,
     uncertainSince: fromMs - 1000,
   });
-  const { entries } = await readTouching(
-    d,
-    sourceOf(WAL_DIRECTORY),
-    utf8FromText(POD),
-    0,
-    () => undefined,
-  );
-  assert.deepEqual(entries[0]!.time, { after: fromMs - 1000, before: fromMs + 3000 });
 });
 
 test("leases from after the last change of their file date nothing", async () => {
@@ -210,7 +197,7 @@ test("deletions and encrypted objects are named by their keys; other clients' tr
   ]);
 });
 
-test("if the server purges segments while they are read, `log` says so, and `history` begins after them", async () => {
+test("if the server purges segments while they are read, `log` says so", async () => {
   const requests = { 1: [write(POD, 0, pod("web-1"))], 99: [write(POD, 9)] };
   /** Returns a function that removes all segments but the last. */
   const purgeOf = async (fixture: WalFixture): Promise<() => true> => {
@@ -232,14 +219,33 @@ test("if the server purges segments while they are read, `log` says so, and `his
     /^entries \d+ to \d+ are missing: the server purged them while the log was read$/,
   );
   assert.deepEqual([damaged, lines.at(-1)?.endsWith("delete Pod shop/web-1")], [false, true]);
+});
 
-  const second = await writeCluster(requests);
-  const found = await readTouching(
-    machineOf(second),
-    sourceOf(WAL_DIRECTORY),
-    utf8FromText(POD),
-    0,
-    await purgeOf(second),
+test("a namespace selects its objects, itself, and the ranges that may have had some of them", async () => {
+  const range = (key: string, rangeEnd: string): Request => ({
+    deleteRange: { key: utf8FromText(key), rangeEnd: utf8FromText(rangeEnd) },
+  });
+  const selected = [
+    write(POD, 9),
+    write("/registry/namespaces/shop", 9),
+    write("/registry/example.com/widgets/shop/w", 9),
+    range("/registry/pods/", "/registry/pods0"),
+    range("/registry/pods/shop/", "/registry/pods/shop0"),
+    range("/registry/pods/bank/", "/registry/pods/zoo"),
+  ];
+  const others = [
+    write("/registry/pods/shop2/web-1", 9),
+    write("/registry/pods/bank/shop", 9),
+    write("/registry/minions/shop", 9),
+    range("/registry/pods/bank/", "/registry/pods/bank0"),
+    range("shop/", "shop0"),
+  ];
+  const d = machineOf(await writeCluster({ 1: selected, 3: others }));
+  const { lines } = await readLog(d, WAL_DIRECTORY, { namespace: "shop" });
+  assert.deepEqual(
+    lines.map((line) => Number.parseInt(line, 10)),
+    [2, 3, 4, 5, 6, 7],
   );
-  assert.deepEqual([found.entries.map(({ index }) => index), found.firstIndex > 2], [[52], true]);
+  const none = await readLog(d, WAL_DIRECTORY, { namespace: "farm", fromIndex: 8 });
+  assert.deepEqual([none.lines, none.notes], [[], ["no request in the log matches"]]);
 });

@@ -1,10 +1,10 @@
 /** Reads logs into strings, for tests. */
-import { latin1FromBytes } from "../../../base/binary/text.ts";
+import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.ts";
 import { intervalOfKey } from "../../../base/key-ranges.ts";
-import { type LogDependencies, type LogOptions, writeLog } from "../log-lines.ts";
+import type { EntryDependencies } from "../../../readers/log/entries/read-entries.ts";
+import { type LogSource, sourceOf } from "../../../readers/log/log-source.ts";
 import { UTC } from "../../../readers/log/test-support/utc.ts";
-
-export { UTC };
+import { type LogOptions, LogPrinter } from "../log-lines.ts";
 
 export interface ReadLog {
   readonly lines: readonly string[];
@@ -14,36 +14,28 @@ export interface ReadLog {
 
 /** The lines of a log without the spaces that align them. */
 export async function readLog(
-  d: Omit<LogDependencies, "timeText" | "timesOf"> & Partial<LogDependencies>,
-  log: Parameters<typeof writeLog>[1],
+  d: Omit<EntryDependencies, "timesOf"> & Partial<EntryDependencies>,
+  log: string | LogSource,
   options: LogOptions & { readonly key?: string } = {},
   onLines: (lines: readonly string[]) => boolean = () => true,
 ): Promise<ReadLog> {
   const lines: string[] = [];
   const notes: string[] = [];
-  const { damaged } = await writeLog(
-    { timesOf: () => Promise.resolve(undefined), timeText: UTC, ...d },
-    log,
+  const keys = options.key === undefined ? undefined : intervalOfKey(utf8FromText(options.key));
+  const printer = new LogPrinter(
+    { keys, ...options },
     {
-      ...options,
-      ...(options.key === undefined
-        ? {}
-        : { keys: intervalOfKey(new TextEncoder().encode(options.key)) }),
-    },
-    {
+      timeText: UTC,
       write: (bytes) => {
-        const text = latin1FromBytes(bytes);
-        lines.push(
-          ...text
-            .trimEnd()
-            .split("\n")
-            .map((line) => line.trim().replaceAll(/  +/g, "  ")),
-        );
+        const written = latin1FromBytes(bytes).trimEnd().split("\n");
+        lines.push(...written.map((line) => line.trim().replaceAll(/  +/g, "  ")));
         return Promise.resolve(onLines(lines));
       },
       note: (text) => notes.push(text),
       progress: () => undefined,
     },
   );
-  return { lines, notes, damaged };
+  const dependencies = { timesOf: () => Promise.resolve(undefined), ...d };
+  const { isDamaged } = await printer.print({ dependencies, source: sourceOf(log) });
+  return { lines, notes, damaged: isDamaged };
 }

@@ -22,7 +22,7 @@ import { fetchSnapshot } from "../../../readers/database/server-snapshot.ts";
 import { isLogWithheld } from "../../../readers/remote/errors.ts";
 import type { RemoteLog } from "../../../readers/remote/remote-log.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
-import { objectKeyOf } from "../kubernetes/objects.ts";
+import { objectKeyOf } from "../../../readers/kubernetes/object-keys.ts";
 import type { UndoPlan } from "../plan.ts";
 import { visitServerPlan } from "../server/server-plan.ts";
 import type { NodePlatform } from "../../../cli/command/command.ts";

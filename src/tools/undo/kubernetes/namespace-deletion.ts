@@ -7,7 +7,12 @@
  */
 import { bytesFromLatin1 } from "../../../base/binary/text.ts";
 import { keyValueAt, rowsIn, type KeyState, type Steps, type KeyHistory } from "../key-history.ts";
-import { isNamespaceKey, isTerminating, objectKeyOf, type ObjectKey } from "./objects.ts";
+import {
+  isNamespaceKey,
+  objectKeyOf,
+  type ObjectKey,
+} from "../../../readers/kubernetes/object-keys.ts";
+import { isTerminating } from "./objects.ts";
 
 export interface NamespaceDeletion {
   /** The key prefix of the API server that has deleted the namespace. */

@@ -10,7 +10,12 @@
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.ts";
 import { changeOf, changesIn } from "../key-changes.ts";
 import { rowsIn, type KeyChange, type Steps, type KeyHistory } from "../key-history.ts";
-import { factsOf, isNamespaceKey, objectKeyOf, type ObjectKey } from "./objects.ts";
+import {
+  isNamespaceKey,
+  objectKeyOf,
+  type ObjectKey,
+} from "../../../readers/kubernetes/object-keys.ts";
+import { factsOf } from "./objects.ts";
 
 export interface Namespace {
   readonly name: string;

@@ -1,6 +1,6 @@
 /**
- * Parses the keys and the objects of Kubernetes, so that `walnut undo` can decide which objects to
- * put back, and in which order.
+ * Parses the objects of Kubernetes, so that `walnut undo` can decide which objects to put back, and
+ * in which order.
  */
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import { formatJson, isJsonObject, type Json } from "../../../readers/kubernetes/json.ts";
@@ -9,35 +9,6 @@ import type { KeyState } from "../key-history.ts";
 
 /** The default of the API server's `--etcd-prefix`. */
 export const DEFAULT_ROOT = "/registry/";
-
-/** The parts of a key such as `/registry/pods/shop/web-1` or `/registry/example.com/widgets/shop/a`. */
-export interface ObjectKey {
-  /** The key prefix of the API server, with both slashes. */
-  readonly root: string;
-  /** For example `pods`, `example.com/widgets` or `services/specs`. */
-  readonly resource: string;
-  /** Undefined for a cluster-wide object. */
-  readonly namespace: string | undefined;
-  readonly name: string;
-}
-
-/**
- * Matches `/ROOT/[GROUP/]RESOURCE/[NAMESPACE/]NAME`. The name of an API group has a dot, and the
- * name of a resource has none. `services/` is treated like a group.
- */
-const OBJECT_KEY = /^(\/[^/]+\/)((?:[^/]*\.[^/]*\/|services\/)?[^/]+)\/(?:([^/]+)\/)?([^/]+)$/;
-
-/** Splits the key of an object into its parts. Returns undefined for a key of another form. */
-export function objectKeyOf(key: Uint8Array): ObjectKey | undefined {
-  const match = OBJECT_KEY.exec(latin1FromBytes(key));
-  if (match === null) return undefined;
-  return { root: match[1]!, resource: match[2]!, namespace: match[3], name: match[4]! };
-}
-
-/** Whether a key is that of the Namespace object with this name. */
-export function isNamespaceKey(object: ObjectKey, name: string): boolean {
-  return object.resource === "namespaces" && object.namespace === undefined && object.name === name;
-}
 
 /** The fields of an object that decide whether and when it is put back. */
 export interface ObjectFacts {

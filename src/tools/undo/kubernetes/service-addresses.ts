@@ -15,7 +15,7 @@ import { fieldsOf, type Json } from "../../../readers/kubernetes/json.ts";
 import { readValue } from "../../../readers/kubernetes/read-value.ts";
 import type { UndoPlan } from "../plan.ts";
 import type { ChangeOutline } from "../key-history.ts";
-import { objectKeyOf } from "./objects.ts";
+import { objectKeyOf } from "../../../readers/kubernetes/object-keys.ts";
 
 const SERVICES = "services/specs";
 

@@ -15,7 +15,8 @@
  */
 import { outlineOf } from "../key-changes.ts";
 import type { ChangeOutline, KeyChange } from "../key-history.ts";
-import { factsOf, objectKeyOf } from "./objects.ts";
+import { objectKeyOf } from "../../../readers/kubernetes/object-keys.ts";
+import { factsOf } from "./objects.ts";
 
 /** An object that waits to be written, with the facts that decide its position in the order. */
 export interface PendingObject {

@@ -3,7 +3,7 @@
  * The Timeline of `walnut open` groups deletions by their namespace.
  */
 import { latin1FromBytes } from "../../../../../base/binary/text.ts";
-import { objectKeyOf } from "../../../../undo/kubernetes/objects.ts";
+import { objectKeyOf } from "../../../../../readers/kubernetes/object-keys.ts";
 import { SLASH } from "../../../name.ts";
 
 /** The prefixes below which Kubernetes and OpenShift store their objects. */

@@ -1,17 +1,16 @@
-/** Random requests of several users: the marks are compared with the responses that the member gave. */
+/**
+ * Random requests of several users: the outcomes are compared with the responses that the member
+ * gave.
+ */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { SimDisk } from "../../../../sim/disk.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type {
-  Compare,
-  RequestOp,
-  TxnRequest,
-} from "../../../base/proto/generated/etcdserverpb/kv.ts";
-import { SeededRandom } from "../../../base/test-support/seeded-random.ts";
-import { SimpleTokens } from "../../../server/auth/simple-tokens.ts";
-import { plainHasher } from "../../../server/auth/test-support/plain-hasher.ts";
-import type { CallContext } from "../../../server/member/contract.ts";
+import { SimDisk } from "../../../sim/disk.ts";
+import { CodedError } from "../../base/errors.ts";
+import type { Compare, RequestOp, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import { SeededRandom } from "../../base/test-support/seeded-random.ts";
+import { SimpleTokens } from "../../server/auth/simple-tokens.ts";
+import { plainHasher } from "../../server/auth/test-support/plain-hasher.ts";
+import type { CallContext } from "../../server/member/contract.ts";
 import {
   bytesOf,
   DATA_DIR,
@@ -20,21 +19,21 @@ import {
   stopMember,
   timePassesUntil,
   type RunningMember,
-} from "../../../server/member/test-support/fixture.ts";
-import { readDatabasePoint } from "../../../storage/data-directory/database-facts.ts";
+} from "../../server/member/test-support/fixture.ts";
+import { readDatabasePoint } from "../../storage/data-directory/database-facts.ts";
 import {
   compare,
   deleteRequest,
   op,
   putRequest,
   txnRequest,
-} from "../../../storage/mvcc/test-support/requests.ts";
-import { listSegments } from "../../../storage/wal/segment-files.ts";
-import { readKeyHistory } from "../key-history.ts";
-import { sourceOf, type LogSource } from "../../../readers/log/log-source.ts";
-import { readLog } from "../test-support/read-log.ts";
-import { isOpen, type Mark } from "../../../readers/log/inference/marks.ts";
-import { readOutcomes, type OutcomeOptions, type Outcomes } from "./read-outcomes.ts";
+} from "../../storage/mvcc/test-support/requests.ts";
+import { listSegments } from "../../storage/wal/segment-files.ts";
+import { readKeyHistory } from "./key-history.ts";
+import { sourceOf, type LogSource } from "../../readers/log/log-source.ts";
+import { readLog } from "./test-support/read-log.ts";
+import type { KnownOutcome } from "../../readers/log/entries/known-outcome.ts";
+import { readEntries } from "../../readers/log/entries/read-entries.ts";
 
 const SEEDS = process.env["WALNUT_CASES"] === "all" ? 100 : 8;
 const WAL = `${DATA_DIR}/member/wal`;
@@ -42,6 +41,11 @@ const BASE = "/data/base.db";
 const KEYS = ["a1", "a2", "a3", "b1", "b2"];
 const USERS = ["root", "root", "ann", "bob"];
 const SCRATCH = { scratch: "/data/scratch", onProgress: (): void => undefined };
+
+const NO_TIMES = { timesOf: () => Promise.resolve(undefined) };
+
+/** An outcome in one word. A transaction is `then` or `else`, or `applied` if its branch is open. */
+type Mark = "unknown" | "applied" | "then" | "else" | `rejected:${string}`;
 
 /**
  * What decides a request besides permissions and alarms; `admin` is a request that may change
@@ -268,14 +272,22 @@ class Scene {
     return timePassesUntil(this.#running, work(this.#running.platform));
   }
 
-  async outcomes(
-    files: Partial<LogSource> = {},
-    options: Partial<OutcomeOptions> = {},
-  ): Promise<Outcomes> {
-    const outcomes = await this.run((d) =>
-      readOutcomes(d, { ...sourceOf(WAL), ...files }, { ...SCRATCH, ...options }),
+  removeRecord(): Promise<void> {
+    return this.#running.disk.removeTree(sourceOf(WAL).outcomesDir!);
+  }
+
+  /** Returns the outcomes by the indexes of their entries. */
+  async outcomes(files: Partial<LogSource> = {}): Promise<Map<number, KnownOutcome>> {
+    const outcomes = new Map<number, KnownOutcome>();
+    const source = { ...sourceOf(WAL), ...files };
+    const { problems } = await this.run((d) =>
+      readEntries({ ...d, ...NO_TIMES }, source, SCRATCH, {
+        onEntries: (entries) => {
+          for (const { index, outcome } of entries) outcomes.set(index, outcome);
+        },
+      }),
     );
-    assert.deepEqual(outcomes.problems, []);
+    assert.deepEqual(problems, []);
     return outcomes;
   }
 }
@@ -305,9 +317,14 @@ async function markOf(call: () => Promise<unknown>): Promise<Mark> {
   }
 }
 
-const plain = (mark: Mark): Mark => (mark === "unconditional" ? "applied" : mark);
+function markIn(outcomes: ReadonlyMap<number, KnownOutcome>, index: number): Mark {
+  const { verdict, rejection, branches } = outcomes.get(index)!;
+  if (verdict === "rejected") return `rejected:${rejection ?? ""}`;
+  if (verdict === "unknown" || branches[0] === undefined) return verdict;
+  return branches[0] ? "then" : "else";
+}
 
-test("each mark is the member's answer, in a whole log and after a snapshot", async () => {
+test("the record, a replay of the whole log and one from a snapshot give the member's answers", async () => {
   const seen = new Set<Mark>();
   for (let seed = 1; seed <= SEEDS; seed++) {
     const scene = await Scene.start(seed);
@@ -318,19 +335,17 @@ test("each mark is the member's answer, in a whole log and after a snapshot", as
     const backedUp = scene.index;
     await scene.play(80, false);
     await scene.stop();
-    const whole = (await scene.outcomes()).admission.marks;
+    const recorded = await scene.outcomes();
+    await scene.removeRecord();
+    const whole = await scene.outcomes();
     await scene.purgeBefore(backedUp - 20);
-    const rest = (await scene.outcomes({ base: BASE })).admission.marks;
+    const rest = await scene.outcomes({ base: BASE });
     for (const [index, answer] of scene.answers) {
+      const place = `seed ${seed}, entry ${index}`;
       seen.add(answer);
-      assert.equal(plain(whole.of(index)), answer, `seed ${seed}, entry ${index}`);
-      if (index > backedUp) {
-        assert.equal(
-          plain(rest.of(index)),
-          answer,
-          `seed ${seed}, entry ${index} after the snapshot`,
-        );
-      }
+      assert.equal(markIn(recorded, index), answer, place);
+      assert.deepEqual(whole.get(index), recorded.get(index), place);
+      if (index > backedUp) assert.deepEqual(rest.get(index), recorded.get(index), place);
     }
   }
   const codes = [
@@ -360,9 +375,14 @@ function requiredMark(answer: Mark, needs: ReadonlySet<Need>): Mark | undefined 
   // A caller needs the permission for the other keys of the lease, too.
   if (needs.has("lease")) return undefined;
   if (answer.startsWith("rejected:AUTH_")) return answer;
-  if (needs.has("keys")) return "admitted";
-  return answer === "applied" ? answer : "accepted";
+  return needs.has("keys") ? undefined : "applied";
 }
+
+/** Whether a mark says the same as a more exact one. */
+const fits = (mark: Mark, exact: Mark): boolean =>
+  exact.startsWith(mark) ||
+  mark === "unknown" ||
+  (mark === "applied" && /^(then|else)$/.test(exact));
 
 for (const isCalm of [true, false]) {
   test(`a log without its beginning has no wrong mark, and all that db decides, while users and alarms ${isCalm ? "stay" : "change"}`, async () => {
@@ -377,26 +397,25 @@ for (const isCalm of [true, false]) {
       await scene.backUp(); // as the `db` of a running member, it lacks the newest entries
       await scene.play(15, isCalm);
       await scene.stop();
+      await scene.removeRecord();
       const first = await scene.purgeBefore(purged);
       const stored = (await scene.run((d) => readDatabasePoint(d, BASE))).consistentIndex;
-      const { marks } = (await scene.outcomes({ db: BASE })).admission;
+      const outcomes = await scene.outcomes({ db: BASE });
       const changed =
         [...scene.needs].findLast(([index, needs]) => index <= stored && needs.has("admin"))?.[0] ??
         0;
       for (const [index, answer] of scene.answers) {
         if (index < first) continue;
-        const [mark, place] = [plain(marks.of(index)), `seed ${seed}, entry ${index}`];
-        if (index > stored || !isOpen(mark)) assert.equal(mark, answer, place);
-        else if (mark === "accepted") assert.match(answer, /^(then|else)$/, place);
-        else if (mark === "admitted") assert.doesNotMatch(answer, /AUTH_|SERVER_/, place);
+        const mark = markIn(outcomes, index);
+        const place = `seed ${seed}, entry ${index}: ${mark}, but was ${answer}`;
+        assert.ok(index > stored ? mark === answer : fits(mark, answer), place);
         if (index <= changed || index > stored) continue;
         const least = requiredMark(answer, scene.needs.get(index)!);
         required.add(least);
-        if (least === "admitted") assert.notEqual(mark, "unknown", place);
-        else if (least !== undefined) assert.equal(mark, least, place);
+        assert.ok(fits(least ?? "unknown", mark), place);
       }
     }
-    for (const mark of ["applied", "accepted", "rejected:AUTH_PERMISSION_DENIED"] as const) {
+    for (const mark of ["applied", "rejected:AUTH_PERMISSION_DENIED"] as const) {
       assert.ok(required.has(mark), `${mark} did not occur`);
     }
   });
@@ -424,38 +443,43 @@ test("lines and JSON have the marks, and `history` has no version for a rejected
     ),
   );
   await scene.stop();
-  const read = async (json: boolean): Promise<(string | undefined)[]> => {
-    const { admission } = await scene.outcomes();
-    const { lines } = await scene.run((d) => readLog(d, WAL, { admission, fromIndex, json }));
-    return lines.map((line) => (json ? /("outcome".*)\}$/ : /\[([^[]*)\]$/).exec(line)?.[1]);
-  };
-  const [denied, applied] = ["rejected: permission denied", '"outcome":"applied"'];
-  const rejected = '"outcome":"rejected","error":"AUTH_PERMISSION_DENIED"';
-  assert.deepEqual(await read(false), [
-    undefined,
-    denied,
-    "conditions not met",
-    undefined,
-    undefined,
-  ]);
-  assert.deepEqual(await read(true), [
-    applied,
-    rejected,
-    `${applied},"succeeded":false`,
-    applied,
-    applied,
-  ]);
+  const read = (json: boolean, files: Partial<LogSource> = {}): ReturnType<typeof readLog> =>
+    scene.run((d) => readLog(d, { ...sourceOf(WAL), ...files }, { ...SCRATCH, fromIndex, json }));
+  /** Returns the column of revisions, and the text in brackets. */
+  const marksOf = (lines: readonly string[]): string[] =>
+    lines.map((line) => line.replace(/^\d+  (?:(\d+|\?+)  )?.*?(?:\[([^[]*)\])?$/, "$1|$2"));
+  const denied = "|rejected: permission denied";
+  const applied = '"outcome":"applied"';
+
   assert.ok((await scene.purgeBefore(fromIndex)) > 1);
-  const noBranch = "unknown whether the conditions were met";
-  assert.deepEqual(await read(false), [undefined, denied, noBranch, undefined, "outcome unknown"]);
-  assert.deepEqual(await read(true), [applied, rejected, applied, applied, '"outcome":"unknown"']);
+  const { lines, notes } = await read(false);
+  assert.deepEqual(marksOf(lines), ["32|", denied, "|conditions not met", "33|", "|"]);
+  assert.deepEqual(notes, []);
+  assert.deepEqual(
+    (await read(true)).lines.map((line) => /("outcome".*)\}$/.exec(line)?.[1]),
+    [
+      applied,
+      '"outcome":"rejected","error":"AUTH_PERMISSION_DENIED"',
+      `${applied},"succeeded":false`,
+      applied,
+      applied,
+    ],
+  );
+
+  await scene.removeRecord();
+  const withoutDb = await read(false, { db: "/data/missing" });
+  assert.deepEqual(
+    marksOf(withoutDb.lines),
+    Array.from({ length: 5 }, () => "??|"),
+  );
+  assert.match(
+    withoutDb.notes.join("\n"),
+    /^the source does not show what each request did[^\n]*$/,
+  );
+  assert.equal(marksOf((await read(false)).lines)[1], denied);
+
   const { versions } = await scene.run((d) =>
-    readKeyHistory(
-      { ...d, timesOf: () => Promise.resolve(undefined) },
-      WAL,
-      bytesOf("b1"),
-      SCRATCH,
-    ),
+    readKeyHistory({ ...d, ...NO_TIMES }, WAL, bytesOf("b1"), SCRATCH),
   );
   assert.deepEqual(
     versions.map(({ value, isCertain }) => [value, isCertain]),

@@ -52,7 +52,7 @@ const LISTED_WRITES_MAX = 5;
  * what it does to its object (`history/kubernetes/request-summaries.ts`).
  */
 export function requestView(
-  wording: Wording,
+  wording: Pick<Wording, "key" | "time">,
   { index, time, member, user, isRecorded, request }: VersionEntry,
 ): RequestView {
   const summary = new RequestSummaries({ seesEachWrite: false }).describe(request, time);

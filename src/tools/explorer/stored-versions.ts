@@ -1,6 +1,6 @@
 /**
- * Reads the versions of a key from a database alone, for `walnut open`. It is used if there is no
- * log to read, as with a snapshot file.
+ * Reads the versions of a key from a database alone, for `walnut open`. It is used for a snapshot
+ * file, and for the copy that a running server has sent.
  */
 import { StoredKeyValue } from "../../base/proto/fast/stored-key-value.ts";
 import type { DatabaseFile } from "../../readers/database/database-file.ts";
@@ -14,7 +14,7 @@ export async function readStoredVersions(
   database: DatabaseFile,
   key: Uint8Array,
   onProgress: OnProgress,
-): Promise<Pick<StoredVersions, "versions" | "hasOmittedVersions">> {
+): Promise<StoredVersions> {
   const versions = new NewestVersions();
 
   // This object finds the key of each row without decoding the row.
@@ -30,7 +30,7 @@ export async function readStoredVersions(
       );
     }
   }
-  return versions.result(0, 0);
+  return versions.result(database.applied.consistentIndex, database.compactRevision);
 }
 
 function hasKey({ bytes, keyStart, keyEnd }: StoredKeyValue, key: Uint8Array): boolean {

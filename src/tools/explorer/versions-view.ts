@@ -5,7 +5,7 @@
  */
 import { fileTimes } from "../../base/platform/node/file-times.ts";
 import { whatHappened } from "../history/history-lines.ts";
-import { readKeyHistory } from "../history/key-history.ts";
+import { type KeyHistory, type KeyHistoryOptions, readKeyHistory } from "../history/key-history.ts";
 import type { KeyVersion } from "../history/key-version.ts";
 import type { DataSource } from "./data-source.ts";
 import { type ExplorerDependencies, isServerLocation, type OnProgress } from "./dependencies.ts";
@@ -13,6 +13,7 @@ import { nameOf, namesAbove } from "./name.ts";
 import { requestView } from "./request-view.ts";
 import { managerLines, valueChanges, valueText } from "./shown-value.ts";
 import { readStoredVersions } from "./stored-versions.ts";
+import { ServerLog } from "./timeline/server-log.ts";
 import {
   NO_CONNECTION,
   type UndoSource,
@@ -50,15 +51,6 @@ interface VersionsOptions {
   readonly mayReplay: boolean;
 }
 
-/** All versions of a key that a source has. */
-interface AllVersions {
-  /** The oldest version is first. */
-  readonly versions: readonly KeyVersion[];
-  readonly notes: readonly string[];
-  /** Whether a replay was not allowed, but may settle what is open. */
-  readonly canReplay: boolean;
-}
-
 export async function readVersionsView(
   dependencies: ExplorerDependencies,
   source: DataSource,
@@ -94,7 +86,7 @@ export async function readVersionsView(
     skipped: versions.length - end,
     total: versions.length,
     notes: all.notes,
-    canReplay: all.canReplay,
+    canReplay: all.needsReplay,
   };
 }
 
@@ -135,37 +127,40 @@ async function readAllVersions(
   key: Uint8Array,
   mayReplay: boolean,
   onProgress: OnProgress,
-): Promise<AllVersions> {
+): Promise<KeyHistory> {
+  const options: KeyHistoryOptions = {
+    scratch: source.replayPath,
+    isThorough: mayReplay,
+    onProgress: (step, done, total) => onProgress(STEP_TEXTS[step], done, total),
+  };
   const { log, db } = await source.files(onProgress);
-  if (log === undefined) return readVersionsWithoutLog(source, key, onProgress);
+  if (log !== undefined) {
+    // An archive has no `.snap` file, so the names of the members come from its database.
+    const isArchiveWithDatabase = source.view.kind === "archive" && db !== undefined;
+    const files = isArchiveWithDatabase ? { ...log, membersDb: db } : log;
+    return readKeyHistory({ ...dependencies, timesOf: fileTimes }, files, key, options);
+  }
 
-  // An archive has no `.snap` file, so the names of the members come from its database.
-  const isArchiveWithDatabase = source.view.kind === "archive" && db !== undefined;
-  const files = isArchiveWithDatabase ? { ...log, membersDb: db } : log;
-  const { versions, notes, needsReplay } = await readKeyHistory(
-    { ...dependencies, timesOf: fileTimes },
-    files,
-    key,
-    {
-      scratch: source.replayPath,
-      isThorough: mayReplay,
-      onProgress: (step, done, total) => onProgress(STEP_TEXTS[step], done, total),
-    },
-  );
-  return { versions, notes, canReplay: needsReplay };
-}
-
-async function readVersionsWithoutLog(
-  source: DataSource,
-  key: Uint8Array,
-  onProgress: OnProgress,
-): Promise<AllVersions> {
-  const { versions, hasOmittedVersions } = await source.withDatabase(onProgress, (database) =>
+  const stored = await source.withDatabase(onProgress, (database) =>
     readStoredVersions(database, key, onProgress),
   );
+  const serverLog = new ServerLog(source.location);
+  try {
+    const state = await serverLog.state();
+    if (state.kind === "open") {
+      const { disk, timesOf, source: files } = state.log;
+      const remote = { ...dependencies, disk, timesOf };
+      const history = await readKeyHistory(remote, files, key, { ...options, stored });
+      if (state.log.failure !== undefined) throw state.log.failure;
+      return history;
+    }
+  } finally {
+    await serverLog.forget();
+  }
+
   const notes = [
     "Who made a version is only in the log: open a data directory or a backup to see it.",
   ];
-  if (hasOmittedVersions) notes.push("Older versions were left out.");
-  return { versions, notes, canReplay: false };
+  if (stored.hasOmittedVersions) notes.push("Older versions were left out.");
+  return { versions: stored.versions, notes, needsReplay: false };
 }

@@ -34,7 +34,7 @@ import {
   checkBackupFlags,
 } from "../../../cli/sources/backup-flags.ts";
 import { maybeSourceAt, sourceOrEndpoint } from "../../../cli/sources/source.ts";
-import { openRunningLog } from "../../../cli/sources/running-log.ts";
+import { openRunningLog, type RunningLogOptions } from "../../../cli/sources/running-log.ts";
 import { withLog } from "../../../cli/sources/local-source.ts";
 import { clientsOf, parseEndpoints } from "../../../cli/connection/client-flags.ts";
 import { LOCAL_TIME } from "../../../cli/print/local-time.ts";
@@ -159,13 +159,20 @@ async function openCluster(
   const client = clients.options;
   const clusterDir = maybeAdministratorDir(flags.clusterDir, cleanEnvironment());
 
+  const openMemberLog = (options: RunningLogOptions): Promise<RemoteLog> => {
+    // The members that the user has named may be down by now, while the page has found another.
+    const urls = new Set([live.location.endpoint, ...endpoints]);
+    return openRunningLog(platform, [...urls].join(","), clients, options);
+  };
+
   // This connects before the page is served, so a server that does not respond is reported on the
   // terminal.
-  const live = await LiveCluster.open({
+  const live: LiveCluster = await LiveCluster.open({
     client: { ...client, endpoints },
     connection,
     wording: { key: shownKey },
     issued: clusterDir === undefined ? undefined : () => issuedIn(new ClusterDir(clusterDir)),
+    logAccess: { platform, time: LOCAL_TIME, openLog: () => openMemberLog({}) },
     onBug: reportBug,
   });
   const closing = new AbortController();
@@ -177,11 +184,7 @@ async function openCluster(
 
   try {
     const fetchBackup = maybeFetchBackup(platform, flags, { ...client, endpoints }, closing.signal);
-    const openLog = (): Promise<RemoteLog> => {
-      // The members that the user has named may be down by now, while the page has found another.
-      const urls = new Set([live.location.endpoint, ...endpoints]);
-      return openRunningLog(platform, [...urls].join(","), clients, { keepsCopies: true });
-    };
+    const openLog = (): Promise<RemoteLog> => openMemberLog({ keepsCopies: true });
     // The location has getters, which follow the members that respond. A spread would freeze their
     // values.
     const location = Object.assign(live.location, { openLog, fetchBackup });

@@ -5,12 +5,16 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { HANG_MS, until } from "../../../base/test-support/until.ts";
 import { AuthDefinition } from "../../../base/proto/generated/etcdserverpb/auth.ts";
+import { DeleteRangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.ts";
 import { Client, type ClientOptions } from "../../../client/client.ts";
+import { nodePlatform } from "../../../base/platform/node/node-platform.ts";
+import { UTC } from "../../../readers/log/test-support/utc.ts";
+import { RemoteLog } from "../../../readers/remote/remote-log.ts";
 import { startCluster, startEtcd } from "../../../testing/start.ts";
 import { LiveCluster } from "./live-cluster.ts";
 import { Fixture } from "../test-support/fixture.ts";
 import { CREDENTIAL } from "../test-support/sample-keys.ts";
-import type { SearchView } from "../views.ts";
+import type { SearchView, VersionsView } from "../views.ts";
 import { ClusterAccess } from "./access.ts";
 import type { BrowseView, ClusterView, LeasesView, LiveKeyView } from "./views.ts";
 
@@ -30,17 +34,38 @@ async function open(
   t: TestContext,
   endpoint: string,
   more: Partial<ClientOptions> = {},
+  { readsLog = false } = {},
 ): Promise<Opened> {
   const directory = mkdtempSync(join(tmpdir(), "explorer-"));
+  const client = { endpoints: [endpoint], ...PATIENT, ...more };
+  const platform = nodePlatform({ log: { level: "error" } });
+  const logClients: Client[] = [];
+  const openLog = (): Promise<RemoteLog> =>
+    RemoteLog.open([endpoint], {
+      localDisk: platform.disk,
+      temporaryDirectory: directory,
+      keepsCopies: false,
+      openClient: () => {
+        logClients.push(new Client(client));
+        return logClients.at(-1)!;
+      },
+      callTimeoutMs: HANG_MS,
+    });
   const live = await LiveCluster.open({
-    client: { endpoints: [endpoint], ...PATIENT, ...more },
+    client,
+    logAccess: readsLog ? { platform, time: UTC, openLog } : undefined,
     connection: { flags: {}, variables: [] },
     wording: { key: (key) => Buffer.from(key).toString() },
     onBug: (error) => assert.ifError(error),
   });
-  const fixture = await Fixture.open(live.location, join(directory, "scratch"), live);
+  const fixture = await Fixture.open(
+    Object.assign(live.location, { openLog }),
+    join(directory, "scratch"),
+    live,
+  );
   t.after(async () => {
     live.close();
+    for (const logClient of logClients) logClient.close();
     await fixture.close();
     rmSync(directory, { recursive: true });
   });
@@ -180,6 +205,39 @@ test("an open key loses its undo command when the old value's lease ends, or the
   await when<LiveKeyView>(`${path}&stamp=${ended.stamp}`, (view) =>
     /^The versions before this one were compacted.*$/.test(undoTextOf(view)),
   );
+});
+
+test("a key's versions have their users and times, or a note says why the log cannot be read", async (t) => {
+  const etcd = await startEtcd();
+  await etcd.client.put("k", "1");
+  const anonymous = await open(t, etcd.url, {}, { readsLog: true });
+  await anonymous.when<LiveKeyView>(`key?key=${idOf("k")}`, ({ key }) =>
+    /^Times and users need the log: /.test(key?.notes[0] ?? ""),
+  );
+
+  const { userAdd, userGrantRole, authEnable } = AuthDefinition.methods;
+  const setUp = new Client({ endpoints: [etcd.url], ...PATIENT });
+  await setUp.auth(userAdd, { ...ROOT, hashedPassword: "", options: undefined });
+  await setUp.auth(userGrantRole, { user: "root", role: "root" });
+  await setUp.auth(authEnable, {});
+  setUp.close();
+  const root = new Client({ endpoints: [etcd.url], ...PATIENT, user: ROOT });
+  const { when, fixture } = await open(t, etcd.url, { user: ROOT }, { readsLog: true });
+  t.after(() => [root.close(), etcd.stop()][1]);
+
+  const requestsOf = (view: VersionsView | null): string | undefined =>
+    view?.versions.map(({ request }) => `${request?.user}: ${request?.text}`).join("; ");
+  const shows = (text: string): Promise<LiveKeyView> =>
+    when<LiveKeyView>(`key?key=${idOf("k")}`, ({ key }) => requestsOf(key) === text);
+  const { key: first } = await shows(": put k, 1 bytes");
+  assert.match(first!.versions[0]!.request!.time, /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/);
+  const { header } = await root.deleteRange(DeleteRangeRequest.create({ key: Buffer.from("k") }));
+  await shows("root: delete k; : put k, 1 bytes");
+
+  // A copy has lost these versions, but the log still has them.
+  await root.compact({ revision: header!.revision, physical: true });
+  const copied = await fixture.get<VersionsView>(`versions?key=${idOf("k")}`);
+  assert.equal(requestsOf(copied), "root: delete k; : put k, 1 bytes");
 });
 
 test("a page whose keys were deleted shows the next ones", async (t) => {

@@ -36,6 +36,7 @@ import { Leases } from "./keys/leases.ts";
 import { Listing } from "./keys/listing.ts";
 import { Previews } from "./keys/previews.ts";
 import { searchServer } from "./keys/search.ts";
+import { type LogAccess, VersionRequests } from "./keys/version-requests.ts";
 import type { OnBug } from "./on-demand-task.ts";
 import { type IssuedCertificate, readUsersView } from "./users/users.ts";
 import { mayRead, mayWrite, maybeUserName, readableRanges, readViewer } from "./users/viewer.ts";
@@ -70,6 +71,8 @@ interface LiveOptions {
    * flag.
    */
   readonly issued?: (() => readonly IssuedCertificate[]) | undefined;
+  /** Without it, the versions of a key have no users and times. */
+  readonly logAccess?: LogAccess | undefined;
   readonly onBug: OnBug;
 }
 
@@ -99,6 +102,7 @@ export class LiveCluster {
   // The parts of the views `browse`, `key` and `leases`.
   readonly #listings: FollowerCache<Listing>;
   readonly #keyVersions: FollowerCache<KeyVersions>;
+  readonly #versionRequests = new Map<KeyVersions, VersionRequests>();
   readonly #previews: Previews;
   readonly #leases: Leases;
 
@@ -216,6 +220,7 @@ export class LiveCluster {
     this.#heaviestClients.task.close();
     this.#listings.close();
     this.#keyVersions.close();
+    for (const { task } of this.#versionRequests.values()) task.close();
     this.#previews.task.close();
     this.#leases.close();
     this.#ownConnections.close();
@@ -280,7 +285,24 @@ export class LiveCluster {
       ...undoSourceOfServer(connection, this.#bestEndpoint()),
       isDenied: this.#viewer !== null && !mayWrite(this.#viewer, key),
     };
-    return liveKeyView({ wording, leases: this.#leases, undoSource }, follower, knownStamp);
+    const requests = this.#maybeRequestsOf(follower.model);
+    return liveKeyView(
+      { wording, leases: this.#leases, undoSource, requests },
+      follower,
+      knownStamp,
+    );
+  }
+
+  #maybeRequestsOf(versions: KeyVersions): VersionRequests | undefined {
+    const { logAccess, onBug } = this.#options;
+    if (logAccess === undefined) return undefined;
+    for (const [oldVersions, { task }] of this.#versionRequests) {
+      if (!task.isRunning) this.#versionRequests.delete(oldVersions);
+    }
+    return this.#versionRequests.getOrInsertComputed(
+      versions,
+      () => new VersionRequests(versions.range.key, logAccess, onBug),
+    );
   }
 
   async #readViewer(): Promise<ViewerView | null> {

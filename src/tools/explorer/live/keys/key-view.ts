@@ -12,6 +12,7 @@ import type { LiveKeyView } from "../views.ts";
 import type { KeyFollower } from "./key-follower.ts";
 import type { KeyVersions } from "./key-versions.ts";
 import type { Leases } from "./leases.ts";
+import type { VersionRequests } from "./version-requests.ts";
 
 /** The view of a key that the user may not read. */
 export const DENIED_KEY_VIEW: LiveKeyView = {
@@ -26,6 +27,8 @@ interface KeyViewDependencies {
   readonly wording: KeyWording;
   readonly leases: Leases;
   readonly undoSource: UndoSource;
+  /** Undefined if there is no way to the log. */
+  readonly requests: VersionRequests | undefined;
 }
 
 /**
@@ -33,7 +36,7 @@ interface KeyViewDependencies {
  *   still current, the versions are not formatted and sent again.
  */
 export function liveKeyView(
-  { wording, leases, undoSource }: KeyViewDependencies,
+  { wording, leases, undoSource, requests }: KeyViewDependencies,
   { model, view: following }: KeyFollower<KeyVersions>,
   knownStamp: string | null,
 ): LiveKeyView {
@@ -53,11 +56,19 @@ export function liveKeyView(
   oldLeases.delete(0n);
   const endedLeases = new Set([...oldLeases].filter((id) => leases.lease(id).endsAt === 0));
 
-  // The stamp covers what the undo commands depend on, too, such as the member that they name.
+  const revisions = shownVersions.map(({ revision }) => revision!);
+  const requestViews = requests?.viewsOf(revisions, wording) ?? [];
+  const notes = end === "compaction" ? ["Older versions were compacted."] : [];
+  const problem = requests?.problem ?? null;
+  if (problem !== null) notes.push(`Times and users need the log: ${problem}.`);
+
+  // The stamp covers the requests, which arrive later, and what the undo commands depend on, such as
+  // the member that they name.
+  const requestState = [...requestViews.map((request) => request?.index), problem].join();
   const undoState = [undoSource.command({}), undoSource.isDenied, ...endedLeases].join();
   const status = {
     following,
-    stamp: [versions[0]?.revision, versions.length, end, crc32(undoState)].join("-"),
+    stamp: [versions[0]?.revision, versions.length, end, crc32(undoState + requestState)].join("-"),
     olderThan: hasOlderVersions ? shownVersions.at(-1)!.revision! : null,
     lease: leaseId === 0n ? null : leases.lease(leaseId),
   };
@@ -71,17 +82,18 @@ export function liveKeyView(
       above: namesAbove(wording, key),
       skipped: 0,
       total: shownVersions.length,
-      notes: end === "compaction" ? ["Older versions were compacted."] : [],
+      notes,
       canReplay: false,
-      versions: shownVersions.map((version, i) =>
-        versionView(
+      versions: shownVersions.map((version, i) => ({
+        ...versionView(
           key,
           { ...undoSource, endedLeases },
           version,
           versions[i + 1],
           version === currentVersion,
         ),
-      ),
+        request: requestViews[i] ?? null,
+      })),
     },
   };
 }

@@ -11,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Walnut } from "../../../../src/embedding/exports.ts";
+import { parseRecordName } from "../../../../src/storage/outcomes/files.ts";
 import { CommandRunner } from "../../../support/command-runner.ts";
 import { directoryCount } from "../../../support/log-roles.ts";
 import { chooseSeed } from "../../../support/random.ts";
@@ -34,14 +35,14 @@ function start(dataDir: string, segmentsKept: number): Promise<Walnut> {
   return Walnut.start({ dataDir, listenClientUrls, member, auth: { bcryptCost: 4 }, log: "error" });
 }
 
-/** Copies a data directory, without the older files of its record of outcomes. */
-function copyWithoutRecord(dataDir: string, name: string, deletedShare: number): string {
+/** Copies a data directory, without the files of its record of outcomes that begin before an entry. */
+function copyWithRecordFrom(dataDir: string, name: string, index: number): string {
   const copy = `${dataDir}-${name}`;
   cpSync(dataDir, copy, { recursive: true, preserveTimestamps: true });
   const recordDir = join(copy, "member", "outcomes");
-  const files = readdirSync(recordDir).sort();
-  assert.ok(files.length > 1, "the record has several files");
-  for (const file of files.slice(0, files.length * deletedShare)) rmSync(join(recordDir, file));
+  const oldFiles = readdirSync(recordDir).filter((file) => parseRecordName(file)! < index);
+  assert.ok(oldFiles.length > 0, `the record begins after entry ${index}`);
+  for (const file of oldFiles) rmSync(join(recordDir, file));
   return copy;
 }
 
@@ -54,9 +55,7 @@ for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
       const member = { url: young.clientUrls[0]!, dataDir, fillerBytes: 500 };
       const run = await ageMember(member, shape, seed);
       await young.stop();
-      const whole = `${dataDir}-whole`;
-      cpSync(dataDir, whole, { recursive: true, preserveTimestamps: true });
-      rmSync(join(whole, "member", "outcomes"), { recursive: true, force: true });
+      const whole = copyWithRecordFrom(dataDir, "whole", Infinity);
 
       // A member purges after each segment's worth of requests, so those need room, too.
       const segments = segmentsOf(dataDir);
@@ -73,13 +72,11 @@ for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
 
       await checkTools(t, "with the record", on(dataDir), (tally) => tally.assertAllKnown());
       await checkTools(t, "by a replay", on(whole), (tally) => tally.assertAllKnown());
-      for (const [name, deletedShare] of [
-        ["no", 1],
-        ["half a", 0.5],
-      ] as const) {
-        const copy = copyWithoutRecord(dataDir, name.replace(" ", "-"), deletedShare);
-        await checkTools(t, `with ${name} record`, on(copy), (tally) => tally.assertNothingWrong());
-      }
+      const bare = copyWithRecordFrom(dataDir, "bare", Infinity);
+      await checkTools(t, "without a record", on(bare), (tally) => tally.assertNothingWrong());
+      // This is the usual state after a switch from etcd.
+      const mixed = copyWithRecordFrom(dataDir, "later", truths[truths.length >> 2]!.index);
+      await checkTools(t, "with a later record", on(mixed), (tally) => tally.assertNothingWrong());
 
       await using running = await start(dataDir, 0);
       const url = running.clientUrls[0]!;

@@ -61,6 +61,12 @@ export function changedKeys({ before, after }: Truth): string[] {
   );
 }
 
+/** In an entry without a recorded outcome, a revocation by root looks like the expiry of a lease. */
+export function asUnrecorded(truth: Truth): Truth {
+  const isAmbiguous = truth.path === "lease/revoke" && truth.user === "root";
+  return isAmbiguous ? { ...truth, user: undefined } : truth;
+}
+
 export function segmentsOf(dataDir: string): string[] {
   return readdirSync(join(dataDir, "member", "wal"))
     .filter((name) => name.endsWith(".wal"))

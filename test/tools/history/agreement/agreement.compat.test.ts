@@ -11,7 +11,7 @@ import { CommandRunner } from "../../../support/command-runner.ts";
 import { directoryCount } from "../../../support/log-roles.ts";
 import { chooseSeed } from "../../../support/random.ts";
 import { TestServers } from "../../../support/servers.ts";
-import { ageMember, segmentsOf, SHAPES } from "./aged-member.ts";
+import { ageMember, asUnrecorded, segmentsOf, SHAPES } from "./aged-member.ts";
 import { checkTools } from "./statements.ts";
 
 const FLAGS = ["--heartbeat-interval=10", "--election-timeout=100", ...CHEAP_PASSWORDS];
@@ -41,10 +41,7 @@ for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
       await until(() => segmentsOf(dataDir).length === 1, "the purge");
       await aged.stop();
 
-      // etcd logs the expiry of a lease as a revocation by root.
-      const truths = run.truths.map((truth) =>
-        truth.path === "lease/revoke" ? { ...truth, user: undefined } : truth,
-      );
+      const truths = run.truths.map(asUnrecorded);
       await checkTools(
         t,
         "on etcd's log",

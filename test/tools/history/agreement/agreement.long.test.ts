@@ -15,7 +15,14 @@ import { parseRecordName } from "../../../../src/storage/outcomes/files.ts";
 import { CommandRunner } from "../../../support/command-runner.ts";
 import { directoryCount } from "../../../support/log-roles.ts";
 import { chooseSeed } from "../../../support/random.ts";
-import { ageMember, PASSWORD, segmentsOf, sendFiller, SHAPES } from "./aged-member.ts";
+import {
+  ageMember,
+  asUnrecorded,
+  PASSWORD,
+  segmentsOf,
+  sendFiller,
+  SHAPES,
+} from "./aged-member.ts";
 import { KEYS } from "./requests.ts";
 import { checkTools } from "./statements.ts";
 
@@ -69,14 +76,17 @@ for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
       const firstIndex = parseInt(segmentsOf(dataDir)[0]!.split("-")[1]!, 16);
       const truths = run.truths.filter(({ index }) => index >= firstIndex);
       const on = (directory: string) => ({ ...run, truths, runner, source: [directory] });
+      const onCopy = (copy: string) => ({ ...on(copy), truths: truths.map(asUnrecorded) });
 
       await checkTools(t, "with the record", on(dataDir), (tally) => tally.assertAllKnown());
-      await checkTools(t, "by a replay", on(whole), (tally) => tally.assertAllKnown());
+      await checkTools(t, "by a replay", onCopy(whole), (tally) => tally.assertAllKnown());
       const bare = copyWithRecordFrom(dataDir, "bare", Infinity);
-      await checkTools(t, "without a record", on(bare), (tally) => tally.assertNothingWrong());
+      await checkTools(t, "without a record", onCopy(bare), (tally) => tally.assertNothingWrong());
       // This is the usual state after a switch from etcd.
       const mixed = copyWithRecordFrom(dataDir, "later", truths[truths.length >> 2]!.index);
-      await checkTools(t, "with a later record", on(mixed), (tally) => tally.assertNothingWrong());
+      await checkTools(t, "with a later record", onCopy(mixed), (tally) =>
+        tally.assertNothingWrong(),
+      );
 
       await using running = await start(dataDir, 0);
       const url = running.clientUrls[0]!;

@@ -7,9 +7,9 @@ import { intervalOfPrefix } from "../../base/key-ranges.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { RequestSummaries } from "../history/kubernetes/request-summaries.ts";
 import type { VersionEntry } from "../history/key-version.ts";
+import { expiryText } from "../history/plain-request.ts";
 import { SECRET_MASK } from "../../readers/log/kubernetes-secrets.ts";
 import type { KeyWording, Wording } from "./dependencies.ts";
-import { senderOf } from "./sender.ts";
 import type { RequestView } from "./views.ts";
 import { zonedBounds } from "./zoned-time.ts";
 
@@ -53,13 +53,14 @@ const LISTED_WRITES_MAX = 5;
  */
 export function requestView(
   wording: Pick<Wording, "key" | "time">,
-  { index, time, member, user, isRecorded, request }: VersionEntry,
+  { index, time, member, user, isExpiry, request }: VersionEntry,
 ): RequestView {
-  const summary = new RequestSummaries({ seesEachWrite: false }).describe(request, time);
+  const summary = isExpiry
+    ? expiryText(request)
+    : new RequestSummaries({ seesEachWrite: false }).describe(request, time);
   const text = summary ?? requestText(wording, InternalRaftRequest.toJSON(request) as RequestJson);
-  const sender = isRecorded ? user : senderOf(user, request.leaseRevoke !== undefined);
   const memberName = member?.name ?? "-";
-  return { index, time: zonedBounds(time, wording.time), member: memberName, user: sender, text };
+  return { index, time: zonedBounds(time, wording.time), member: memberName, user, text };
 }
 
 /** Describes a request in one line. For a transaction, it lists the writes of both branches. */

@@ -13,7 +13,7 @@ import { readShownValue } from "../../readers/kubernetes/shown-value.ts";
 import { formatYaml, withoutManagedFields } from "../../readers/kubernetes/yaml.ts";
 import type { KeyVersion } from "./key-version.ts";
 import { RequestSummaries } from "./kubernetes/request-summaries.ts";
-import { requestJson, requestText } from "./plain-request.ts";
+import { expiryText, requestJson, requestText } from "./plain-request.ts";
 import { describeTime, timeJson, type TimeText } from "../../readers/log/time-text.ts";
 import { describeChanges, textOf } from "./value-changes.ts";
 
@@ -143,8 +143,9 @@ function* textLines(
     yield "  request   not in the log, or not certain";
   } else {
     const keys = key === undefined ? undefined : intervalOfKey(key);
-    const request =
-      summary ?? requestText(shownRequest(entry.request, showSecrets), showSecrets, keys);
+    const request = entry.isExpiry
+      ? expiryText(entry.request)
+      : (summary ?? requestText(shownRequest(entry.request, showSecrets), showSecrets, keys));
     const user = entry.user === "" ? "" : `${entry.user} `;
     yield `  time      ${describeTime(entry.time, timeText)}`;
     yield `  request   ${user}through ${entry.member?.name ?? "-"}, entry ${entry.index}: ${request}`;
@@ -202,6 +203,7 @@ function jsonOf(
     member: entry?.member?.id,
     memberName: entry?.member?.name,
     user: entry?.user === "" ? undefined : entry?.user,
+    expired: entry?.isExpiry === true ? true : undefined,
     summary,
     request:
       entry === undefined ? undefined : requestJson(shownRequest(entry.request, showSecrets)),

@@ -71,10 +71,10 @@ class Model {
       () => {
         const txn = txnRequest({ success: [putOp], failure: random.pick([[], [op.delete("k")]]) });
         const deletes = txn.failure.length > 0;
-        if (random.oneIn(2))
-          this.#add({ txn }, { branches: [true], foundCounts: [found] }, written);
-        else if (deletes) this.#add({ txn }, { branches: [false], foundCounts: [found] }, deleted);
-        else this.#add({ txn }, { branches: [false] });
+        const succeeds = random.oneIn(2);
+        const outcome = { branches: [succeeds], foundCounts: succeeds || deletes ? [found] : [] };
+        if (succeeds) this.#add({ txn }, outcome, written);
+        else this.#add({ txn }, outcome, deletes ? deleted : undefined);
       },
       () => {
         const txn = txnRequest({ success: [nested(putOp), nested(op.delete("k"))] });

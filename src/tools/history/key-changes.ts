@@ -117,11 +117,11 @@ export class KeyChanges {
     const change = request && this.#maybeChange(request, outcome);
     if (request === undefined || change === undefined || outcome.hasChanges === false) return;
 
-    const { time, member, user, isExpiry, isRecorded } = entry;
+    const { time, member, user, isExpiry } = entry;
     const revision = madeRevision(outcome);
     this.#push({
       ...change,
-      entry: { index, time, member, user, isExpiry, isRecorded, request },
+      entry: { index, time, member, user, isExpiry, request },
       revision,
       earlierRevision: revision === undefined ? earlierRevision : revision - 1,
       lastMissingIndex: this.#lastMissingIndex,

@@ -16,7 +16,7 @@ import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raf
 import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
 import { historyLines } from "./history-lines.ts";
 import { readKeyHistory } from "./key-history.ts";
-import type { KeyVersion } from "./key-version.ts";
+import { type KeyVersion, storedDeletion } from "./key-version.ts";
 import { UTC } from "../../readers/log/test-support/utc.ts";
 import { describeChanges } from "./value-changes.ts";
 
@@ -103,7 +103,6 @@ test("of a large transaction, the history of a key shows the operation on that k
     member: { shortId: 1, id: "1", name: "m1" },
     user: "",
     isExpiry: false,
-    isRecorded: true,
     request,
   };
   const version = {
@@ -122,6 +121,17 @@ test("of a large transaction, the history of a key shows the operation on that k
     lines[2],
     '  request   through m1, entry 9: txn if true then [put "f77" "on"; 127 on other keys] else []',
   );
+});
+
+test("a key that a lease has taken with it is shown as expired, without a user", () => {
+  const request = InternalRaftRequest.create({ leaseRevoke: { ID: 255n } });
+  const time = { after: 0, before: Infinity };
+  const entry = { index: 9, time, member: undefined, user: "", isExpiry: true, request };
+  const linesOf = (json: boolean): string[] => [
+    ...historyLines([{ ...storedDeletion(2), entry }], UTC, { json, showSecrets: false }),
+  ];
+  assert.match(linesOf(false)[2]!, /^ {2}request {3}through -, entry 9: lease 0*ff has expired$/);
+  assert.match(linesOf(true)[0]!, /"expired":true/);
 });
 
 test("keys and values cannot disturb the terminal", () => {

@@ -6,7 +6,7 @@ import type { LogEntry } from "../../readers/log/entries/log-entry.ts";
 /** The log entry that made a version. */
 export interface VersionEntry extends Pick<
   LogEntry,
-  "index" | "time" | "member" | "user" | "isExpiry" | "isRecorded"
+  "index" | "time" | "member" | "user" | "isExpiry"
 > {
   readonly request: InternalRaftRequest;
 }

@@ -212,7 +212,7 @@ test("a key's versions have their users and times, or a note says why the log ca
   await etcd.client.put("k", "1");
   const anonymous = await open(t, etcd.url, {}, { readsLog: true });
   await anonymous.when<LiveKeyView>(`key?key=${idOf("k")}`, ({ key }) =>
-    /^Times and users need the log: /.test(key?.notes[0] ?? ""),
+    (key?.notes[0] ?? "").startsWith("Times and users need the log: "),
   );
 
   const { userAdd, userGrantRole, authEnable } = AuthDefinition.methods;

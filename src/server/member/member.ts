@@ -581,7 +581,8 @@ export class Member implements MemberServices, FailureHandler {
     const { recorder } = this.#parts;
     if (recorder !== undefined) {
       recorder.onEnd(error);
-      await Promise.all([recorder.close(FAILURE_RECORD_MS_MAX), this.#closeOutcomes()]);
+      await recorder.close(FAILURE_RECORD_MS_MAX);
+      await this.#closeOutcomes();
     }
     this.#hooks.onFailure(error);
   }

@@ -8,7 +8,7 @@
 import { kibibytes } from "../../base/units.ts";
 
 /** The deleted keys of a request are kept if they have at most this size together. */
-export const DELETED_KEY_BYTES_MAX: number = kibibytes(2);
+const DELETED_KEY_BYTES_MAX = kibibytes(2);
 
 export class WriteTrace {
   readonly branches: boolean[] = [];

@@ -37,10 +37,10 @@ export type Recorded =
   /** The outcomes of that entry and of the following entries of its block. */
   | { readonly kind: "outcomes"; readonly outcomes: readonly Outcome[] }
   /**
-   * Add the entries up to `lastIndex`, and ask again. If the log lacks some of them, the entries up
-   * to `lastIndex` are not recorded.
+   * Add the entries up to `lastIndex`, and ask again. If the log lacks some of them, the entries
+   * before `nextIndex` are not recorded.
    */
-  | { readonly kind: "needs-entries"; readonly lastIndex: number }
+  | { readonly kind: "needs-entries"; readonly lastIndex: number; readonly nextIndex: number }
   /** The entries before `nextIndex` are not recorded, and never will be. */
   | { readonly kind: "unrecorded"; readonly nextIndex: number }
   /** The record ends before that entry. A running member adds it soon after it has applied it. */
@@ -130,11 +130,11 @@ export class OutcomeReader {
     }
 
     const endIndex = endIndexOf(block);
+    const nextIndex = Math.min(endIndex, nextFileIndex);
     if (this.#checksumsFrom + this.#checksums.length < endIndex) {
-      return { kind: "needs-entries", lastIndex: endIndex - 1 };
+      return { kind: "needs-entries", lastIndex: endIndex - 1, nextIndex };
     }
 
-    const nextIndex = Math.min(endIndex, nextFileIndex);
     const outcomes = this.#fitsEntries(block) ? maybeOutcomesOf(block) : undefined;
     if (outcomes === undefined) return { kind: "unrecorded", nextIndex };
     return {

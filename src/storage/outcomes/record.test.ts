@@ -118,8 +118,9 @@ test("damage to any byte, and a cut at any byte, makes no outcome wrong", async 
     for (const bytes of [...changed, intact.subarray(0, offset)]) {
       recording.disk.writeAll(path, bytes);
       const believed = await recording.believed();
-      for (const [index, outcome] of believed)
+      for (const [index, outcome] of believed) {
         assert.deepEqual(outcome, recording.truth.get(index));
+      }
       believedCounts.add(believed.size);
     }
   }
@@ -152,7 +153,7 @@ test("an entry that replaces another counts in its place", async () => {
 
   const reader = await OutcomeReader.open(recording.disk, PATHS.outcomesDir);
   reader.add(first);
-  assert.deepEqual(await reader.read(7), { kind: "needs-entries", lastIndex: 8 });
+  assert.deepEqual(await reader.read(7), { kind: "needs-entries", lastIndex: 8, nextIndex: 9 });
   reader.add({ ...second, term: 1 });
   reader.add({ ...second, term: 1, index: 9 });
   reader.add(second);
@@ -232,6 +233,21 @@ test("entries that are applied again after a revision bump have their new outcom
   const revisions = [...(await before.believed()).values()].map(({ revision }) => revision);
   assert.deepEqual(revisions, [5, 6, 1_001, 1_002, 1_003, 1_004]);
   assert.deepEqual(await after.files(), [7, 9]);
+});
+
+test("a block of another history that reaches past the log's end does not hide the next file", async () => {
+  const before = new Recording();
+  before.applyPuts(50);
+  await before.written();
+
+  const after = new Recording(before.disk);
+  after.nextIndex = 9;
+  after.applyPuts(3);
+  await after.written();
+  assert.deepEqual(
+    await after.believed([...before.entries.slice(0, 2), ...after.entries]),
+    after.truth,
+  );
 });
 
 test("a start removes the outcomes of segments that another program has purged", async () => {

@@ -69,8 +69,9 @@ export function isShortAsciiName(username: string): boolean {
 export function entryHeaderSize(id: RequestId, sender?: EntrySender): number {
   const idBytes = isZero(id) ? 0 : 1 + requestIdSize(id);
   if (sender === undefined) return PREFIX_BYTES + idBytes;
-  if (typeof sender === "string")
+  if (typeof sender === "string") {
     return PREFIX_BYTES + idBytes + certificateFieldSize(sender.length);
+  }
   const usernameBytes = 2 + sender.username.length;
   const revisionBytes = sender.revision === 0 ? 0 : 1 + varintSize(sender.revision);
   return PREFIX_BYTES + idBytes + usernameBytes + revisionBytes;

@@ -346,7 +346,7 @@ class FinalReading extends IgnoringReceiver {
     if (recorded.kind === "unrecorded") return recorded.nextIndex - 1;
     if (recorded.kind === "needs-entries") {
       const isBlockBroken = this.#queue.lastIndex >= recorded.lastIndex;
-      return isBlockBroken || isLastChance ? recorded.lastIndex : 0;
+      return isBlockBroken || isLastChance ? recorded.nextIndex - 1 : 0;
     }
 
     // If etcd has continued the log, the record ends long before it, and must not fill the queue.

@@ -33,8 +33,7 @@ async function readRange(
   while (index <= lastIndex) {
     const recorded = await reader.read(index);
     if (recorded.kind === "end") return;
-    if (recorded.kind === "unrecorded") index = recorded.nextIndex;
-    else if (recorded.kind === "needs-entries") index = recorded.lastIndex + 1;
+    if (recorded.kind !== "outcomes") index = recorded.nextIndex;
     else for (const outcome of recorded.outcomes) believed.set(index++, outcome);
   }
 }

@@ -11,7 +11,7 @@
  */
 import { equalBytes } from "../../base/binary/bytes.ts";
 import { hasKey } from "../../base/key-ranges.ts";
-import type { PutRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
+import type { PutRequest } from "../../base/proto/generated/etcdserverpb/kv.ts";
 import { isPut, pathOf, touches, type KeyRequest, type Path } from "../../base/proto/txn-walk.ts";
 import { evaluateAll, UNKNOWN_KEY, type FactsOf, type KeyFacts } from "./compares.ts";
 
@@ -23,16 +23,9 @@ export type KeyEffect = "nothing" | "delete" | PutRequest;
  * permissions nor an alarm reject the request. Other keys and all leases count as unknown.
  *
  * @param facts what is known about the key before the request
- * @param applied given if the request is known not to have failed. For a transaction, `succeeded`
- *   says which branch it took, if that is known, too
  */
-export function effectsOn(
-  key: Uint8Array,
-  request: KeyRequest,
-  facts: KeyFacts,
-  applied?: { readonly succeeded?: boolean },
-): KeyEffect[] {
-  // A plain put cannot fail, so it needs no walk. The history of one key can have thousands.
+export function effectsOn(key: Uint8Array, request: KeyRequest, facts: KeyFacts): KeyEffect[] {
+  // A plain put cannot fail, so it needs no walk.
   const { put } = request;
   if (put?.lease === 0n && !put.ignoreValue && !put.ignoreLease) {
     return [touches(put, key) ? put : "nothing"];
@@ -47,14 +40,10 @@ export function effectsOn(
 
   // Walk through every branch that the request may have taken.
   const factsOf: FactsOf = (wantedKey) => (equalBytes(wantedKey, key) ? facts : UNKNOWN_KEY);
-  const succeeds = (txn: TxnRequest): boolean | undefined => {
-    const knownResult = txn === request.txn ? applied?.succeeded : undefined;
-    return knownResult ?? evaluateAll(txn.compare, factsOf);
-  };
-  const path = pathOf(request, succeeds, key);
+  const path = pathOf(request, (txn) => evaluateAll(txn.compare, factsOf), key);
 
   // Each write that can be the last one to the key gives an effect.
-  const effects: KeyEffect[] = applied === undefined && mayFail(path, factsOf) ? ["nothing"] : [];
+  const effects: KeyEffect[] = mayFail(path, factsOf) ? ["nothing"] : [];
   for (const write of path.lastWrites) {
     if (write === undefined) {
       effects.push("nothing");

@@ -5,7 +5,7 @@
  * change's revision is open, its order may still place it: the last certain change before a known
  * version has made the stored version before that one.
  */
-import { crc32 } from "node:zlib";
+import { crc32c } from "../../base/binary/crc32c.ts";
 import { isCertainChange, type KeyChange, type KeyChanges } from "./key-changes.ts";
 import { DELETION, type KeyVersion, type StoredVersion } from "./key-version.ts";
 
@@ -124,14 +124,14 @@ function canHaveMade(change: KeyChange, version: StoredVersion): boolean {
 }
 
 function fingerprintOf({ value }: StoredVersion): number {
-  return value === undefined ? DELETED : crc32(value);
+  return value === undefined ? DELETED : crc32c(0, value);
 }
 
 /** Returns undefined if the request alone does not show the version that it makes. */
 function maybeFingerprintOf({ effect }: KeyChange): number | undefined {
   if (effect.kind === "several") return undefined;
   if (effect.kind !== "put") return DELETED;
-  return effect.put.ignoreValue ? undefined : crc32(effect.put.value);
+  return effect.put.ignoreValue ? undefined : crc32c(0, effect.put.value);
 }
 
 /** The stored versions for which no change was found. */

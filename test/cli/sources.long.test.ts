@@ -198,7 +198,7 @@ const OPENED = (kind: string, versions: string, stderr?: RegExp): Cell =>
 
 /** The commands that change a source come last. */
 const TABLE: Readonly<Record<string, Row>> = {
-  log: { ...readsLog("SOURCE", BOTH_PUTS), backup: BOTH_PUTS },
+  log: { ...readsLog("SOURCE", BOTH_PUTS), backup: BOTH_PUTS, server: OPEN_PORT },
   "wal dump": readsLog("SOURCE", BOTH_PUTS),
   "wal verify": readsLog(
     "SOURCE",

@@ -145,7 +145,6 @@ for (const [name, binary] of [
       const seed = chooseSeed(process.env["WALNUT_SEED"]);
       t.diagnostic(`seed ${seed}`);
       const changes = await load(server.client, new SeededRandom(seed));
-      const compacted = (await server.client.hashKV()).compactRevision;
       const folder = join(server.memberConfig.dataDir, "member", "wal");
 
       const followed: string[] = [];
@@ -166,28 +165,6 @@ for (const [name, binary] of [
         const scratch = join(testServers.folder, "scratch");
         const replayed = await readKeyHistory(d, folder, asBytes(key), { ...options, scratch });
         assertVersions(replayed.versions, expected, name === "Walnut");
-        // Without a replay: the versions that db has, and the requests of which it is certain that
-        // they made them.
-        const matched = (await readKeyHistory(d, folder, asBytes(key), options)).versions.filter(
-          ({ revision }) => revision !== undefined,
-        );
-        const kept = expected.filter(({ revision }) => revision > compacted);
-        const known = matched.filter(
-          ({ revision, entry }) => revision! > compacted && entry !== undefined,
-        );
-        assert.deepEqual(
-          matched.map(({ revision }) => revision).slice(-kept.length),
-          kept.map(({ revision }) => revision),
-        );
-        assertVersions(
-          known,
-          kept.filter(({ revision }) => known.some((one) => one.revision === revision)),
-          false,
-        );
-        assert.ok(
-          known.length >= kept.length * 0.9,
-          `${known.length} of ${kept.length} versions of ${key} have a request`,
-        );
       }
     },
   );

@@ -116,15 +116,10 @@ test(
       );
     });
 
-    await t.test("revisions are replayed from --base, which the error names", async () => {
-      assert.match(
-        (await command("log", dataDir, "--revisions")).stderr,
-        /walnut history DIR KEY.*--base/,
-      );
-      assert.deepEqual(
-        await revisions("log", dataDir, "--revisions", "--key=k", `--base=${base}`),
-        [undefined, 4],
-      );
+    await t.test("revisions come from db, or from a replay from --base", async () => {
+      for (const flags of [["--revisions"], [`--base=${base}`]]) {
+        assert.deepEqual(await revisions("log", dataDir, "--key=k", ...flags), [3, 4]);
+      }
     });
 
     await t.test("an archive gives its times and its snapshots", async () => {
@@ -153,7 +148,7 @@ test(
           [4, iso(9000)],
         ],
       );
-      assert.deepEqual(await revisions("log", archive, "--revisions", "--key=k"), [undefined, 4]);
+      assert.deepEqual(await revisions("log", archive, "--revisions", "--key=k"), [3, 4]);
     });
 
     await t.test("--wal-dir names the log, and db is still found", async () => {

@@ -21,8 +21,7 @@ export const LOG_ENTRY = {
   summary: "List the write requests of a cluster, with time, user and outcome",
   examples: [
     "walnut log default.etcd --prefix app/ --from 14:00 --to 14:05",
-    'walnut log --cluster-dir prod --namespace shop --from "10m ago" --changes',
-    "walnut log --endpoints https://10.0.0.1:2379 --user root --from now --follow",
+    "walnut log --cluster-dir prod --namespace shop --from now --follow --changes",
   ],
   arguments: { "[dir]": `${orOwnBackup(SOURCE_HELP.logOrBackup)}, or else its running members` },
   withoutSource: "log",
@@ -70,7 +69,6 @@ export const HISTORY_ENTRY = {
   summary: "Show each retained version of a key, and who wrote it",
   examples: [
     "walnut history default.etcd app/config",
-    "walnut history app/config --cluster-dir prod",
     "walnut history app/config --endpoints https://10.0.0.1:2379 --user root",
   ],
   arguments: {

@@ -30,6 +30,8 @@ export interface Statements {
 }
 
 export interface KnownOutcome extends Statements {
+  /** The lowest and the highest possible revision after the entry, where that is open. */
+  readonly revisionBounds?: readonly [low: number, high: number] | undefined;
   /**
    * What is only likely, where the statements above are open. It may be wrong, so whoever shows it
    * must show the doubt, too.

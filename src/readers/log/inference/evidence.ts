@@ -22,8 +22,11 @@ export class Evidence {
   readonly runs: RevisionRuns;
   /** The paths that each entry may have taken, as a bit mask. */
   readonly #paths: Int32Array;
+  /** The paths on which each entry may have changed a key, and those on which it may not have. */
+  readonly #changingPaths: Int32Array;
+  readonly #idlePaths: Int32Array;
   readonly #likelyPaths: Uint8Array;
-  /** What the writes have found, as far as the known keys show it. That is never more than 1. */
+  /** What the writes found if the entry has changed a key, as far as the known keys show it. */
   readonly #firstFoundCounts: Int8Array;
   readonly #longFoundCounts = new Map<number, FoundCounts>();
 
@@ -32,6 +35,8 @@ export class Evidence {
     this.bounds = new RevisionBounds(entryCount, history, bumps);
     this.runs = new RevisionRuns(entryCount);
     this.#paths = new Int32Array(entryCount + 1).fill(ALL_PATHS);
+    this.#changingPaths = this.#paths.slice();
+    this.#idlePaths = this.#paths.slice();
     this.#likelyPaths = new Uint8Array(entryCount + 1);
     this.#firstFoundCounts = new Int8Array(entryCount + 1).fill(OPEN_COUNT);
   }
@@ -46,6 +51,24 @@ export class Evidence {
     if (this.#paths[position] === 0) throw new Contradiction(position);
   }
 
+  /** Keeps the paths in two masks: those that may have changed a key, and those that may not. */
+  keepPathsByEffect(position: number, changingPaths: number, idlePaths: number): void {
+    this.#changingPaths[position] = changingPaths;
+    this.#idlePaths[position] = idlePaths;
+    this.keepPaths(position, changingPaths | idlePaths);
+    this.#matchPathsAndEffect(position);
+  }
+
+  /** Whether anything about an entry is open, apart from what its writes have found. */
+  isOpen(position: number): boolean {
+    const { bounds } = this;
+    return (
+      !isOnePath(this.pathsAt(position)) ||
+      bounds.exact(position) === undefined ||
+      bounds.hasChanges(position) === undefined
+    );
+  }
+
   setLikely(position: number, path: number, hasChanges: boolean): void {
     this.#likelyPaths[position] = path;
     this.runs.setLikelyChange(position, hasChanges);
@@ -58,14 +81,17 @@ export class Evidence {
     }
   }
 
-  /** Spreads the known revisions, and returns the number of questions that are still open. */
+  /** Spreads what is known to all entries, and returns the number of questions that stay open. */
   solve(): number {
+    const end = this.#paths.length;
+    for (let position = 1; position < end; position++) this.#matchPathsAndEffect(position);
     this.bounds.solve();
     this.runs.narrow(this.bounds);
     this.bounds.solve();
 
     let openCount = 0;
-    for (let position = 1; position < this.#paths.length; position++) {
+    for (let position = 1; position < end; position++) {
+      this.#matchPathsAndEffect(position);
       if (this.bounds.exact(position) === undefined) openCount++;
       if (!isOnePath(this.pathsAt(position))) openCount++;
     }
@@ -76,7 +102,9 @@ export class Evidence {
     const mask = this.pathsAt(position) & ((1 << paths.length) - 1);
     const hasChanges = this.bounds.hasChanges(position);
     const revision = this.bounds.exact(position);
-    const known = { ...statementsOf(paths, mask, mark), hasChanges, revision };
+    const bounds = [this.bounds.low(position), this.bounds.high(position)] as const;
+    const revisionBounds = revision === undefined ? bounds : undefined;
+    const known = { ...statementsOf(paths, mask, mark), hasChanges, revision, revisionBounds };
     if (!isOnePath(mask)) {
       const likelyMask = (1 << this.#likelyPaths[position]!) & mask;
       const presumed = statementsOf(paths, likelyMask === 0 ? likeliestOf(mask) : likelyMask, mark);
@@ -88,6 +116,18 @@ export class Evidence {
     const foundCounts = path.isSummary ? [] : this.#foundCounts(position, path);
     const hasDeletedNothing = path.writes.every((write, i) => isPut(write) || foundCounts[i] === 0);
     return { ...known, foundCounts, deletedKeys: hasDeletedNothing ? [] : undefined };
+  }
+
+  /** The paths of an entry show whether it has changed a key, and the other way round. */
+  #matchPathsAndEffect(position: number): void {
+    const changingPaths = this.#changingPaths[position]!;
+    const idlePaths = this.#idlePaths[position]!;
+    const hasChanges = this.bounds.hasChanges(position);
+    if (hasChanges !== undefined) this.keepPaths(position, hasChanges ? changingPaths : idlePaths);
+
+    const mask = this.pathsAt(position);
+    if ((mask & changingPaths) === 0) this.bounds.setChanges(position, false);
+    if ((mask & idlePaths) === 0) this.bounds.setChanges(position, true);
   }
 
   #foundCounts(position: number, path: RequestPath): FoundCounts {

@@ -157,7 +157,7 @@ export function mergeVersions(versions: readonly KeyVersion[]): KeyVersion {
   const first = versions[0]!;
   const isRuledOut = (revision: number): boolean =>
     !versions.some((version) => mayHaveRevision(version, revision));
-  const ruledOut = new Set(versions.flatMap((version) => version.ruledOut).filter(isRuledOut));
+  const { ruledOut } = versions.reduce((a, b) => (b.ruledOut.length > a.ruledOut.length ? b : a));
   return {
     position: Math.max(...versions.map(({ position }) => position)),
     path: undefined,
@@ -168,7 +168,7 @@ export function mergeVersions(versions: readonly KeyVersion[]): KeyVersion {
     lease: versions.every(({ lease }) => lease === first.lease) ? first.lease : undefined,
     value: undefined,
     hash: undefined,
-    ruledOut: [...ruledOut].slice(0, RULED_OUT_MAX),
+    ruledOut: ruledOut.filter(isRuledOut),
   };
 }
 

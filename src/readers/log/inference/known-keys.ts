@@ -7,6 +7,7 @@
  * Knowing nothing about a key is always allowed. So where memory or time would run out, keys are
  * left out, and several versions are merged into a vague one.
  */
+import { equalBytes } from "../../../base/binary/bytes.ts";
 import { latin1FromBytes } from "../../../base/binary/text.ts";
 import type { KeyRange } from "../../../base/key-ranges.ts";
 import { isPut, type KeyRequest, pathOf } from "../../../base/proto/txn-walk.ts";
@@ -22,7 +23,7 @@ import {
 } from "./key-versions.ts";
 
 /** This many versions of a key are kept apart. The less likely ones are merged. */
-const DISTINCT_VERSIONS_MAX = 3;
+const DISTINCT_VERSIONS_MAX = 2;
 /** Keys that are only put matter less, and may take only this share of the limit. */
 const PUT_KEYS_SHARE = 1 / 8;
 /** In one pass, ranges may visit this many times the limit of keys. Then their keys are given up. */
@@ -36,6 +37,8 @@ export class KnownKey {
   readAt = 0;
   /** Whether some request compares the value. */
   keepsValue = false;
+  /** Whether the key can still help to settle an entry. */
+  isNeeded = true;
 
   /** The version in `db` at the base revision of its history (`stored-history.ts`). */
   base: KeyVersion = MISSING;
@@ -54,6 +57,10 @@ export class KnownKeys {
   #rangeVisitsLeft = 0;
   /** The keys that may have been attached to each lease. They may have left it since. */
   readonly #keysByLease = new Map<bigint, Set<KnownKey>>();
+  /** For each position, the keys that its entry has concerned. Most entries have a single key. */
+  readonly #keysAt: (KnownKey | readonly KnownKey[] | undefined)[] = [undefined];
+  /** The last lookup, because a transaction usually names one key several times. */
+  #lastLookup: { readonly bytes: Uint8Array; readonly key: KnownKey | undefined } | undefined;
 
   constructor(keysMax: number) {
     this.#keysMax = keysMax;
@@ -65,6 +72,7 @@ export class KnownKeys {
 
   /** Adds the keys that a request names. Call it for all requests before any other method. */
   addKeysOf(request: KeyRequest): void {
+    this.#keysAt.push(undefined);
     const { writes } = pathOf(request, ({ compare }) => {
       for (const { key, target } of compare) {
         const knownKey = this.#maybeAdd(key, this.#keysMax);
@@ -100,7 +108,33 @@ export class KnownKeys {
   }
 
   find(key: Uint8Array): KnownKey | undefined {
-    return this.#keys.get(latin1FromBytes(key));
+    if (this.#lastLookup === undefined || !equalBytes(this.#lastLookup.bytes, key)) {
+      this.#lastLookup = { bytes: key, key: this.#keys.get(latin1FromBytes(key)) };
+    }
+    return this.#lastLookup.key;
+  }
+
+  noteKeysAt(position: number, keys: ReadonlySet<KnownKey>): void {
+    this.#keysAt[position] = keys.size === 1 ? keys.values().next().value : [...keys];
+  }
+
+  /** Whether the entry at a position may concern one of these keys. */
+  concern(position: number): boolean {
+    const keys = this.#keysAt[position];
+    if (keys instanceof KnownKey) return keys.isNeeded;
+    return keys?.some(({ isNeeded }) => isNeeded) ?? true;
+  }
+
+  /** Forgets the keys that no open entry concerns, which makes the next pass faster. */
+  keepKeysOf(isOpen: (position: number) => boolean): void {
+    for (const key of this.#keys.values()) key.isNeeded = false;
+    for (const [position, keys] of this.#keysAt.entries()) {
+      if (keys === undefined || !isOpen(position)) continue;
+      for (const key of keys instanceof KnownKey ? [keys] : keys) key.isNeeded = true;
+    }
+    for (const [name, key] of this.#keys) if (!key.isNeeded) this.#keys.delete(name);
+    this.#sortedNames = undefined;
+    this.#lastLookup = undefined;
   }
 
   all(): Iterable<KnownKey> {
@@ -118,6 +152,7 @@ export class KnownKeys {
     if (this.#rangeVisitsLeft >= 0) {
       return names.slice(low, high).map((name) => this.#keys.get(name)!);
     }
+    this.#lastLookup = undefined;
     // The caller still gets these keys, since it may hold them already.
     return names.splice(low, high - low).map((name) => {
       const knownKey = this.#keys.get(name)!;
@@ -146,15 +181,21 @@ export class KnownKeys {
   }
 
   #maybeAdd(key: Uint8Array, keysMax: number): KnownKey | undefined {
-    if (this.#keys.size >= keysMax) return this.find(key);
+    if (this.#keys.size >= keysMax) return this.#keys.get(latin1FromBytes(key));
     return this.#keys.getOrInsertComputed(latin1FromBytes(key), () => new KnownKey());
   }
 }
 
 /** Merges the less likely versions into one that exists and one that is missing. */
 function withRestMerged(versions: readonly KeyVersion[]): KeyVersion[] {
-  const groups = Map.groupBy(versions.slice(DISTINCT_VERSIONS_MAX), ({ exists }) => exists);
-  return [...versions.slice(0, DISTINCT_VERSIONS_MAX), ...groups.values().map(mergeVersions)];
+  const kept = versions.slice(0, DISTINCT_VERSIONS_MAX);
+  for (const exists of [true, false]) {
+    const group = versions.filter(
+      (version, i) => i >= DISTINCT_VERSIONS_MAX && version.exists === exists,
+    );
+    if (group.length > 0) kept.push(group.length === 1 ? group[0]! : mergeVersions(group));
+  }
+  return kept;
 }
 
 /** Returns the number of sorted names that come before a name. */

@@ -20,7 +20,7 @@ import {
   type PathEffects,
   type VersionsByKey,
 } from "./path-effects.ts";
-import { hasPath, isOnePath, pathsOf, REJECTION, type RequestPath } from "./request-paths.ts";
+import { hasPath, pathsOf, REJECTION, type RequestPath } from "./request-paths.ts";
 import { Contradiction } from "./revision-bounds.ts";
 import { ANY_CHANGE, signatureOf } from "./stored-history.ts";
 
@@ -35,9 +35,6 @@ interface Candidate extends PathEffects {
 }
 
 export class LogPass {
-  /** The number of entries that had several paths left when they were followed. */
-  openCount = 0;
-
   readonly #evidence: Evidence;
   readonly #keys: KnownKeys;
   /** The position of the last entry that `db` has applied, or -1 without a database. */
@@ -65,7 +62,7 @@ export class LogPass {
   }
 
   /**
-   * Follows the next entry.
+   * Follows the next entry, unless it is settled, and concerns no key that is still followed.
    *
    * @param recorded its outcome, if the member has recorded it
    * @throws Contradiction
@@ -75,10 +72,20 @@ export class LogPass {
     mark: Mark,
     recorded: Statements | undefined,
   ): void {
-    const evidence = this.#evidence;
     this.#position++;
-    const position = this.#position;
+    const isNeeded = this.#evidence.isOpen(this.#position) || this.#keys.concern(this.#position);
+    const mayBeSkipped = request.compaction === undefined && request.leaseRevoke === undefined;
+    if (isNeeded || !mayBeSkipped) this.#followRequest(request, mark, recorded);
+    if (this.#position === this.#databasePosition) this.#observeDatabase();
+  }
 
+  #followRequest(
+    request: Partial<InternalRaftRequest>,
+    mark: Mark,
+    recorded: Statements | undefined,
+  ): void {
+    const evidence = this.#evidence;
+    const position = this.#position;
     const paths = pathsOf(request);
     if (recorded === undefined) {
       evidence.keepPaths(position, pathsOfMark(mark, paths));
@@ -98,8 +105,6 @@ export class LogPass {
 
     if (request.compaction !== undefined) this.#onCompaction(request.compaction.revision, mark);
     if (request.leaseRevoke !== undefined) this.#onRevocation(request.leaseRevoke.ID);
-    if (!isOnePath(evidence.pathsAt(position))) this.openCount++;
-    if (position === this.#databasePosition) this.#observeDatabase();
   }
 
   /** @param isAdmitted whether only its own operations can have made the request fail */
@@ -109,29 +114,30 @@ export class LogPass {
 
     // 1. Rule out the paths that contradict the keys or the revisions.
     const candidates = this.#candidatesOf(paths, isAdmitted);
-    const mask = candidates.reduce((sum, { number }) => sum | (1 << number), 0);
-    evidence.keepPaths(position, mask);
+    const changing = candidates.filter(({ hasChanges }) => hasChanges !== false);
+    const idle = candidates.filter(({ hasChanges }) => hasChanges !== true);
+    evidence.keepPathsByEffect(position, maskOf(changing), maskOf(idle));
 
-    // 2. Note what the remaining paths have in common.
-    const { hasChanges, foundCounts } = candidates[0]!;
-    if (hasChanges !== undefined && candidates.every((other) => other.hasChanges === hasChanges)) {
-      evidence.bounds.setChanges(position, hasChanges);
-    }
-    const changing = candidates.filter((candidate) => candidate.hasChanges !== false);
-    const signature = changing.length === 1 ? signatureOf(changing[0]!.path) : ANY_CHANGE;
-    evidence.bounds.setSignature(position, signature);
-    if (candidates.length === 1) evidence.setFoundCounts(position, foundCounts);
+    // 2. Note what a change by this entry looks like, if only one path can make it.
+    const onlyChange = changing.length === 1 ? changing[0] : undefined;
+    evidence.bounds.setSignature(position, onlyChange ? signatureOf(onlyChange.path) : ANY_CHANGE);
+    if (onlyChange !== undefined) evidence.setFoundCounts(position, onlyChange.foundCounts);
 
     // 3. Choose the likeliest path, and take its compares as hints.
     const likely = this.#chooseLikely(candidates);
     this.#addHints(likely);
 
     // 4. Update the keys. The versions of the likeliest path come first.
-    const ordered = [likely, ...candidates.filter((candidate) => candidate !== likely)];
-    const keys = new Set(
-      ordered.flatMap(({ before, after }) => [...before.keys(), ...after.keys()]),
-    );
-    for (const key of keys) this.#updateKey(key, ordered);
+    if (likely !== candidates[0]) {
+      candidates.sort((a, b) => Number(b === likely) - Number(a === likely));
+    }
+    const keys = new Set<KnownKey>();
+    for (const { before, after } of candidates) {
+      for (const key of before.keys()) keys.add(key);
+      for (const key of after.keys()) keys.add(key);
+    }
+    for (const key of keys) this.#updateKey(key, candidates);
+    this.#keys.noteKeysAt(position, keys);
   }
 
   #candidatesOf(paths: readonly RequestPath[], isAdmitted: boolean): Candidate[] {
@@ -210,14 +216,14 @@ export class LogPass {
 
   /** A transaction that replaces a version names that version's revision (`revision-runs.ts`). */
   #addHints({ path, after }: Candidate): void {
-    for (const compare of path.conditions.flatMap(({ compares, holds }) =>
-      holds ? compares : [],
-    )) {
-      const required = requiredBy(compare);
-      const key = required?.field === "modRevision" ? this.#keys.find(compare.key) : undefined;
-      if (key === undefined || !after.has(key)) continue;
-      const version = key.versions[0]!;
-      if (truthOf(compare, version) !== false) this.#addHint(version, required!.value);
+    for (const { compares, holds } of path.conditions) {
+      for (const compare of holds ? compares : []) {
+        const required = requiredBy(compare);
+        const key = required?.field === "modRevision" ? this.#keys.find(compare.key) : undefined;
+        if (key === undefined || !after.has(key)) continue;
+        const version = key.versions[0]!;
+        if (truthOf(compare, version) !== false) this.#addHint(version, required!.value);
+      }
     }
   }
 
@@ -228,17 +234,13 @@ export class LogPass {
   #updateKey(key: KnownKey, candidates: readonly Candidate[]): void {
     const olds = key.versions;
     if (candidates.every(({ before }) => before.has(key))) {
-      this.#learn(
-        olds,
-        candidates.flatMap(({ before }) => before.get(key)!),
-      );
+      this.#learn(olds, union(candidates.map(({ before }) => before.get(key)!)));
     }
 
     // What the compares of a path show holds afterwards only if no other path keeps the key, too.
     const keepers = candidates.filter(({ after }) => !after.has(key));
     const kept = (keepers.length === 1 ? keepers[0]!.before.get(key) : undefined) ?? olds;
-    const versions = candidates.flatMap(({ after }) => after.get(key) ?? kept);
-    this.#keys.set(key, versions.length === 1 ? versions : [...new Set(versions)]);
+    this.#keys.set(key, union(candidates.map(({ after }) => after.get(key) ?? kept)));
   }
 
   /** Concludes what earlier entries did from the versions that a key can still have. */
@@ -343,6 +345,19 @@ function pathOfRecord({ verdict, branches }: Statements, paths: readonly Request
       i !== REJECTION && conditions.every(({ holds }, j) => holds === branches[j]),
   );
   return number < 0 ? 0 : 1 << number;
+}
+
+function maskOf(candidates: readonly Candidate[]): number {
+  return candidates.reduce((mask, { number }) => mask | (1 << number), 0);
+}
+
+function union(lists: readonly (readonly KeyVersion[])[]): readonly KeyVersion[] {
+  if (lists.length === 1) return lists[0]!;
+  const versions: KeyVersion[] = [];
+  for (const list of lists) {
+    for (const version of list) if (!versions.includes(version)) versions.push(version);
+  }
+  return versions;
 }
 
 /** Returns the first version. For an unknown key, that is the existing and the missing one. */

@@ -36,8 +36,13 @@ export class StoredHistory {
   readonly #putFlags: Uint8Array;
   readonly #deletedCounts: Uint32Array;
   readonly #firstDeletedKeys = new Map<number, Uint8Array>();
+  /** An element is 1 if the revision that is so far before `lastRevision` has created a key. */
+  readonly #creations: Uint8Array;
 
-  constructor(baseRevision: number, lastRevision: number) {
+  /** @param revisionCount how many of the last revisions the entries of the log can have made */
+  constructor(lastRevision: number, compactRevision: number, revisionCount: number) {
+    const baseRevision = Math.max(compactRevision, lastRevision - revisionCount - 1, 0);
+    this.#creations = new Uint8Array(revisionCount);
     this.baseRevision = baseRevision;
     this.lastRevision = lastRevision;
     this.#hashes = new Int32Array(lastRevision - baseRevision);
@@ -47,6 +52,9 @@ export class StoredHistory {
 
   /** Adds the next row of the database. */
   add({ revision, isTombstone, keyValue }: DatabaseRow): void {
+    const age = this.lastRevision - keyValue.createRevision;
+    if (!isTombstone && age < this.#creations.length) this.#creations[age] = 1;
+
     const slot = this.#maybeSlot(revision);
     if (slot === undefined) return;
     const hasPuts = this.#putFlags[slot] !== 0;
@@ -88,7 +96,10 @@ export class StoredHistory {
   /** Returns the number of keys that each write has found, if the path has made the revision. */
   foundCounts(revision: number, { writes }: RequestPath): (number | undefined)[] {
     const slot = this.#maybeSlot(revision);
-    if (slot === undefined) return [];
+    if (slot === undefined) {
+      const hasCreatedKey = this.#creations[this.lastRevision - revision] === 1;
+      return hasCreatedKey && writes.length === 1 ? [0] : [];
+    }
     const deletedCount = this.#deletedCounts[slot]!;
     const isCountClear = deletedCount === 0 || writes.filter((write) => !isPut(write)).length === 1;
     return writes.map((write) => {

@@ -22,7 +22,7 @@ import { StoredHistory } from "./stored-history.ts";
 type Request = Partial<InternalRaftRequest>;
 
 /** Another pass is worth its time if the last one has closed at least this share of the entries. */
-const PROGRESS_MIN = 1 / 1_000;
+const PROGRESS_MIN = 1 / 10_000;
 const PASSES_MAX = 8;
 
 export class Stretch {
@@ -81,14 +81,12 @@ export class Stretch {
     const own = databases.filter((database) => this.#endsHere(database));
     const [oldest] = own;
 
-    // No entry can have made a revision that is further back than the number of entries.
-    let history = new StoredHistory(0, 0);
+    let history = new StoredHistory(0, 0, 0);
     this.#databasePosition = -1;
     if (oldest !== undefined) {
       const { revision, compactRevision, consistentIndex } = oldest;
       this.#databasePosition = this.#positionOf(consistentIndex);
-      const baseRevision = Math.max(compactRevision, revision - this.#databasePosition - 1);
-      history = new StoredHistory(baseRevision, revision);
+      history = new StoredHistory(revision, compactRevision, this.#databasePosition);
     }
 
     this.#evidence = new Evidence(entryCount, history, this.#possibleBumps(own.at(-1)));
@@ -119,10 +117,12 @@ export class Stretch {
   }
 
   endPass(): void {
-    const openCount = this.#pass!.openCount + this.#evidence!.solve();
+    const evidence = this.#evidence!;
+    const openCount = evidence.solve();
     const progress = (this.#openCount - openCount) / this.#positionOf(this.lastIndex);
     this.#openCount = openCount;
     if (openCount === 0 || progress < PROGRESS_MIN || this.#passCount === PASSES_MAX) this.#end();
+    else this.#keys.keepKeysOf((position) => evidence.isOpen(position));
   }
 
   /** Forgets all that was inferred. */

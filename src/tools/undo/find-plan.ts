@@ -18,7 +18,7 @@
  * 2. Deduce it (`deduced/deduce.ts`). If the member's database, `db`, is compacted and the
  *    beginning of the log is purged, no replay has a starting point. The old value is then that of
  *    the last earlier put of the key in the log, or else the version in `db` or in an older backup.
- *    Whether that put took effect is inferred from its compares and from known revisions.
+ *    The reader of the log says whether that put took effect (`readers/log/entries/`).
  *
  * A guess is never passed off as a fact. A value that may be wrong carries a `Doubt`, and is
  * written only with `--include-uncertain`. A value that no source has is `unknown`, and its key is
@@ -257,6 +257,7 @@ class PlanSearch {
     const databases = this.#databases;
     const options = {
       walDir,
+      snapDir: this.#options.snapDir,
       databases,
       index: points !== undefined && "index" in points.from ? points.from.index : undefined,
       scratch: [scratch, secondScratchOf(scratch)] as const,
@@ -266,14 +267,16 @@ class PlanSearch {
       await withDeducedHistory(this.#dependencies, options, async (keyHistory) => {
         // The stretch is the part of the log that was used. It is noted among the failures in
         // advance, because they are shown only if the whole search fails.
-        const { stretch, backup } = keyHistory;
+        const { stretch, backup, hasOpenOutcomes } = keyHistory;
         if (walDir !== undefined) {
           this.#failures.add(
             `the log has the entries ${stretch.first} to ${stretch.last} as committed`,
           );
         }
         const located = points === undefined ? undefined : keyHistory.locate(points, this.#prefix);
-        await this.#tryKeyHistory(keyHistory, located, { firstIndex: stretch.first, backup });
+        const unlistedCount = located?.unlistedCount;
+        const gap = { firstIndex: stretch.first, backup, hasOpenOutcomes, unlistedCount };
+        await this.#tryKeyHistory(keyHistory, located, gap);
       });
     } catch (error) {
       const damaged = databases.find(({ path }) => isDatabaseDamage(error) && error.path === path);
@@ -341,7 +344,7 @@ class PlanSearch {
   }
 }
 
-/** Returns the path of the second scratch store, which a deduction needs. */
+/** Returns the path of the scratch file with which a deduction reads the log. */
 function secondScratchOf(scratch: string): string {
   return `${scratch}.2`;
 }

@@ -155,7 +155,7 @@ function* firstRowsIn(store: Store, steps: Steps, isWanted: KeyPredicate): Gener
 
 /**
  * Whether a step is left out because it is not known to belong to the selected requests. Only a key
- * history that was inferred from an incomplete log has such steps (`deduced/deduce.ts`).
+ * history that was deduced from an incomplete log has such steps (`deduced/deduce.ts`).
  */
 function isIgnored({ ignored }: Steps, step: number): boolean {
   return ignored !== undefined && step >= ignored.first && step <= ignored.last;

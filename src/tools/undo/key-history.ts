@@ -24,7 +24,10 @@ const BATCH_ROWS = 256;
 export type Doubt =
   /** The value is from a backup, and the log does not have all entries since that backup. */
   | "backup"
-  /** The request that wrote the value may have been rejected, or its compares may have failed. */
+  /**
+   * The outcome of a request on this key is open. So the key may have had another value, or the
+   * request that is undone may not have changed it.
+   */
   | "request";
 
 /**
@@ -91,6 +94,8 @@ export interface LocatedRequests {
   readonly rejection: CodedError<string> | undefined;
   /** Whether the requests may also have changed keys that the steps do not have. */
   readonly isIncomplete: boolean;
+  /** The number of those keys, if it is known. */
+  readonly unlistedCount?: number | undefined;
 }
 
 export interface KeyHistory {

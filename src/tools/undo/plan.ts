@@ -44,6 +44,10 @@ export interface Gap {
   readonly firstIndex: number;
   /** The database from before that entry, if one was used. */
   readonly backup: { readonly name: string; readonly revision: number } | undefined;
+  /** Whether the outcome of some write in the log is not known. */
+  readonly hasOpenOutcomes: boolean;
+  /** The number of deleted keys that the plan cannot name, if that is known. */
+  readonly unlistedCount: number | undefined;
 }
 
 /** Something that the user should know about a Kubernetes object. */

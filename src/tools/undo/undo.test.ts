@@ -108,6 +108,9 @@ test("the value of a transaction that lost its race is not taken for the old one
   await f.swap("a", undefined);
   const { index } = f;
   await f.compact();
+  // Without the record, the creation may as well have succeeded, and both updates have failed.
+  assert.match((await f.oldValues(only({ index })))["a"]!, /\(request\)$/);
+  f.hasRecord = true;
   assert.deepEqual(await f.oldValues(only({ index })), { a: "winner" });
   assert.deepEqual(await f.oldValues(only({ index: index - 1 })), {});
 });
@@ -196,6 +199,30 @@ test("a deleted prefix whose keys may be older than the log is reported as incom
   assert.deepEqual(await f.oldValues(selection), { "app/new": "2" });
   assert.equal(await f.withPlan(selection, ({ isIncomplete }) => isIncomplete), true);
 });
+
+for (const [keyCount, listed, unlistedCount] of [
+  [2, 3, 0],
+  [150, 1, 150],
+] as const) {
+  test(`the record says exactly how many old values are missing: ${keyCount}`, async () => {
+    const f = await UndoFixture.start();
+    f.hasRecord = true;
+    for (let i = 0; i < keyCount; i++) {
+      await f.put(`app/${"older than the log".repeat(4)}/${i}`, "1");
+    }
+    await f.purge();
+    await f.put("app/new", "2");
+    await f.delete("app/", "app0");
+    const selection = only({ index: f.index });
+    await f.compact();
+    const oldValues = Object.values(await f.oldValues(selection));
+    assert.deepEqual(oldValues.toSorted(), ["2", ...Array<string>(listed - 1).fill("unknown")]);
+    assert.deepEqual(
+      await f.withPlan(selection, ({ isIncomplete, gap }) => [isIncomplete, gap!.unlistedCount]),
+      [unlistedCount > 0, unlistedCount],
+    );
+  });
+}
 
 test("points that do not exist, or are in the wrong order, are refused with what there is", async () => {
   const f = await UndoFixture.start();

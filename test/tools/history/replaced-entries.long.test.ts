@@ -33,7 +33,6 @@ import { readFinalEntries } from "../../../src/readers/log/entries/final-entries
 import type { LogEntry } from "../../../src/readers/log/entries/log-entry.ts";
 import { sourceOf } from "../../../src/readers/log/log-source.ts";
 import { readLog } from "../../../src/tools/history/test-support/read-log.ts";
-import { stretchesOf } from "../../../src/tools/undo/deduced/log-stretch.ts";
 import { walnut } from "../../support/binaries.ts";
 import { TestServers } from "../../support/servers.ts";
 import { run } from "../../support/tools.ts";
@@ -106,10 +105,6 @@ for (const ownLast of [700, 1000, 1100]) {
       assert.deepEqual(
         ranges.filter(({ high }) => high > 2),
         [{ low: 1001, high: 1003 }],
-      );
-      assert.deepEqual(
-        (await stretchesOf(log, WAL_DIRECTORY)).map(({ first, last }) => `${first}-${last}`),
-        ["1-2", "1001-1003"],
       );
       assert.deepEqual(
         (await finalEntriesOf(log)).map(({ index }) => index),

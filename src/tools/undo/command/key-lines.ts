@@ -15,7 +15,7 @@ export type ChangeKind = "deleted" | "overwritten" | "created";
 /** Says why an old value is uncertain. */
 export const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
   backup: "from the backup, may be outdated",
-  request: "from a request that may have failed",
+  request: "in doubt, because a request may have failed",
 };
 
 /** Why a key was skipped, by its outcome. `maybeSkipReason` adds the reason for `uncertain`. */

@@ -10,14 +10,14 @@ import type { PlanCounts } from "./plan-counts.ts";
 import { commandOf, type UndoRequest } from "./request.ts";
 
 /**
- * Returns the notes for a plan whose old values had to be inferred, because the history before the
+ * Returns the notes for a plan whose old values had to be deduced, because the history before the
  * log is missing (`tools/undo/deduced/deduce.ts`). The notes say which values and keys are unknown
  * or uncertain, and how the user may find more.
  */
 export function gapNotes(plan: UndoPlan, counts: PlanCounts, request: UndoRequest): string[] {
   const { gap, isIncomplete, from } = plan;
   if (gap === undefined) return [];
-  const { firstIndex, backup } = gap;
+  const { firstIndex, backup, unlistedCount } = gap;
   const logStart = `entry ${firstIndex}, where the log begins`;
   const advice =
     backup === undefined
@@ -26,9 +26,10 @@ export function gapNotes(plan: UndoPlan, counts: PlanCounts, request: UndoReques
 
   const notes: string[] = [];
   if (counts.unknown > 0) {
-    notes.push(
-      `the old value of ${counted(counts.unknown, "key")} was written before ${logStart}, and db is compacted: ${advice}`,
-    );
+    const cause = gap.hasOpenOutcomes
+      ? `is from before ${logStart}, or depends on a request whose outcome is not known`
+      : `was written before ${logStart}, and db is compacted`;
+    notes.push(`the old value of ${counted(counts.unknown, "key")} ${cause}: ${advice}`);
   }
 
   const beginsInGap = from.index === undefined && backup !== undefined;
@@ -38,6 +39,10 @@ export function gapNotes(plan: UndoPlan, counts: PlanCounts, request: UndoReques
     const command = commandOf({ ...request, ...allRequests, isSingle: false, points });
     notes.push(
       `the requests before ${logStart}, are not known one by one. This lists all changes between the backup and the log:\n  ${command}`,
+    );
+  } else if (isIncomplete && unlistedCount !== undefined) {
+    notes.push(
+      `the list lacks ${counted(unlistedCount, "deleted key")}, last written before ${logStart}: ${advice}`,
     );
   } else if (isIncomplete) {
     notes.push(
@@ -52,7 +57,7 @@ export function gapNotes(plan: UndoPlan, counts: PlanCounts, request: UndoReques
   }
   if (counts.byDoubt.request > 0) {
     notes.push(
-      `for ${counted(counts.byDoubt.request, "old value")} it is not certain that the server accepted the request that wrote it. \`walnut history\` shows the other versions, and only --include-uncertain writes such a value`,
+      `for ${counted(counts.byDoubt.request, "old value")} it is not certain which requests have changed the key. \`walnut history\` shows the other versions, and only --include-uncertain writes such a value`,
     );
   }
   return notes;

@@ -244,6 +244,7 @@ export class UndoReport {
       ...results,
       unknown: this.#counts.unknown,
       incomplete: isIncomplete,
+      unlisted: isIncomplete ? this.#plan.gap?.unlistedCount : undefined,
     };
   }
 

@@ -3,64 +3,32 @@
  * if the log cannot be replayed, because its beginning is purged and the history in the member's
  * database, `db`, is compacted.
  *
- * The remaining entries still have the values that they put. What they lack is their results: a
- * transaction may have failed its compares, and any request may have been rejected. Two kinds of
- * knowledge settle that, and each of them improves the other:
+ * The remaining entries still have the values that they put, and the reader of the log says what
+ * each of them did (`readers/log/entries/`). So the key history is made of two parts:
  *
- * - The state of a key decides the compares on it, and so what a request did (`log-pass.ts`).
- * - Each request that changes a key raises the revision by one. So known revisions, from a database
- *   or from a later compare, show which requests took effect (`revision-bounds.ts`).
+ * 1. The seeds, which are the versions from before the log that `db` and a backup have
+ *    (`seeds.ts`).
+ * 2. The writes of each entry (`log-changes.ts`).
  *
- * Therefore the log is read several times. The first pass knows no key, and counts the revisions
- * back from `db`. Each further pass begins with seeds, which are the versions from before the log
- * that `db` and a backup have (`databases.ts`). It uses the revisions of the pass before to decide
- * what was left open. The last pass becomes the key history (`../key-history.ts`).
+ * Where the outcome of an entry is open, its keys get a `Doubt`, which says why a value may be
+ * wrong. That does not happen where the member has recorded its outcomes.
  *
- * Where a result stays open, a pass takes the likely one, and marks the written value with a
- * `Doubt`, which says why the value may be wrong.
- *
- * Only one stretch of the log is read, which is a sequence of entries with no damage and no gap
- * (`log-stretch.ts`). The files of this directory number entries by their position: 1 is the first
- * entry that is read, and 0 stands for everything before it.
+ * Only one stretch of the log is read (`sources.ts`). The files of this directory number its
+ * entries by their position: 1 is the first entry, and 0 stands for everything before it.
  */
-import type { BaseFile } from "../../../recovery/replay/base-files.ts";
+import type { EntryReceiver } from "../../../readers/log/entries/log-entry.ts";
+import { readEntries } from "../../../readers/log/entries/read-entries.ts";
 import type { ReplayDependencies, ReplayProgress } from "../../../recovery/replay/replay.ts";
-import { matchDatabaseRows, writeSeeds } from "./databases.ts";
-import { DeducedHistory, type PassResult } from "./deduced-history.ts";
+import { DeducedHistory } from "./deduced-history.ts";
 import { KnownKeys } from "./known-keys.ts";
-import { LogPass } from "./log-pass.ts";
-import { entryCountOf, positionIn, requestsOf } from "./log-stretch.ts";
-import { RevisionEvidence, type RevisionBounds } from "./revision-bounds.ts";
-import { selectSources, type DeductionSources } from "./sources.ts";
+import { LogChanges, revisionsBefore } from "./log-changes.ts";
+import { type ReadLog, type Seeds, writeSeeds } from "./seeds.ts";
+import { type DeductionSources, selectSources, type SourceOptions } from "./sources.ts";
 
-/** The limit for the passes after the first. They end earlier if a pass finds no new revision. */
-const SEEDED_PASSES_MAX = 3;
-
-export interface DeducedOptions {
-  /** The directory of the log. Without it, the newest database is only compared with a backup. */
-  readonly walDir: string | undefined;
-  readonly databases: readonly BaseFile[];
-  /**
-   * If the log has gaps, the key history covers the part with this entry, or else the next or the
-   * last part.
-   */
-  readonly index: number | undefined;
+export interface DeducedOptions extends SourceOptions {
   /** The paths of two scratch files. The caller removes the files. */
   readonly scratch: readonly [string, string];
   readonly onProgress: (progress: ReplayProgress) => void;
-}
-
-/** What a pass knows about the revisions when it starts. */
-interface PriorKnowledge {
-  /** The lowest and the highest possible revision after each entry. */
-  readonly bounds: RevisionBounds;
-  /**
-   * After this position, a key that neither the seeds nor the log have shown is known to be
-   * missing. It is Infinity if there is no such position.
-   */
-  readonly completeAfter: number;
-  /** A revision that the cluster had reached before the first entry. */
-  readonly startRevisionMin: number;
 }
 
 /**
@@ -75,119 +43,63 @@ export async function withDeducedHistory(
   options: DeducedOptions,
   visit: (keyHistory: DeducedHistory) => Promise<void>,
 ): Promise<void> {
-  const { walDir, databases, index, scratch } = options;
-  const sources = await selectSources(dependencies, walDir, databases, index);
+  const sources = await selectSources(dependencies, options);
   if (sources === undefined) return;
 
-  // The keys of the first pass stay open, because every later pass chooses its seeds with them.
-  const unseededKeys = await KnownKeys.create(dependencies, scratch[0]);
+  const keys = await KnownKeys.create(dependencies, options.scratch[0]);
   try {
-    // The first pass knows nothing: bounds that come from no evidence allow any revision.
-    const unseeded = await runPass(dependencies, options, sources, unseededKeys, {
-      bounds: new RevisionEvidence(entryCountOf(sources.stretch)).solve(),
-      completeAfter: Infinity,
-      startRevisionMin: 1,
-    });
-    await visitAfterSeededPasses(dependencies, options, sources, unseeded, visit);
+    const changes = await writeChanges(dependencies, options, sources, keys);
+    await visit(new DeducedHistory(sources, changes, dependencies.memoryLimitBytes?.()));
   } finally {
-    await unseededKeys.close();
+    await keys.close();
   }
 }
 
-/**
- * Repeats the seeded pass while it finds new revisions, and visits the key history of the last
- * pass.
- */
-async function visitAfterSeededPasses(
+async function writeChanges(
   dependencies: ReplayDependencies,
   options: DeducedOptions,
   sources: DeductionSources,
-  unseeded: PassResult,
-  visit: (keyHistory: DeducedHistory) => Promise<void>,
-): Promise<void> {
-  let { bounds } = unseeded;
-  for (let passCount = 1; ; passCount++) {
-    const keys = await KnownKeys.create(dependencies, options.scratch[1]);
-    try {
-      const seeds = await writeSeeds(dependencies, keys, {
-        database: sources.databases[0],
-        backup: sources.backup,
-        unseededPass: unseeded.pass,
-        bounds,
-      });
-      const result = await runPass(dependencies, options, sources, keys, {
-        bounds,
-        completeAfter: positionOfCompleteness(sources, bounds),
-        startRevisionMin: seeds.revisions.at(-1) ?? 1,
-      });
-
-      const isLastPass = passCount === SEEDED_PASSES_MAX || !result.bounds.isBetterThan(bounds);
-      if (isLastPass) {
-        await visit(new DeducedHistory(sources, seeds, result, dependencies.memoryLimitBytes?.()));
-        return;
-      }
-      bounds = result.bounds;
-    } finally {
-      await keys.close();
-    }
-  }
-}
-
-/**
- * Returns the position after which every key that exists is known from the seeds or the log.
- *
- * A database has each version that was current at its compact revision or later. So this is the
- * position by which the oldest database's compact revision was certainly reached.
- */
-function positionOfCompleteness(
-  { databases: [database], stretch }: DeductionSources,
-  bounds: RevisionBounds,
-): number {
-  if (database === undefined) return Infinity;
-  const { last } = bounds.positionsOf(database.compactRevision);
-  // `last` is -1 if the bounds do not show such a position. But the database has certainly reached
-  // that revision by its own last entry.
-  return last < 0 ? positionIn(stretch, database.consistentIndex) : last;
-}
-
-/** Follows all entries once, writes their effects into `keys`, and works out their revisions. */
-async function runPass(
-  dependencies: ReplayDependencies,
-  { walDir, onProgress }: DeducedOptions,
-  { stretch, databases, committedTo, hasAuth }: DeductionSources,
   keys: KnownKeys,
-  { bounds, completeAfter, startRevisionMin }: PriorKnowledge,
-): Promise<PassResult> {
-  const entryCount = entryCountOf(stretch);
-  const pass = new LogPass(keys, { entryCount, hasAuth, bounds, completeAfter });
+): Promise<LogChanges> {
+  const readLog: ReadLog = (onEntries) => readStretch(dependencies, options, sources, onEntries);
+  const begin = async (revisions: Seeds["endRevisions"]): Promise<LogChanges> =>
+    new LogChanges(
+      keys,
+      sources,
+      await writeSeeds(dependencies, keys, sources, readLog, revisions),
+    );
 
-  // 1. Follow the entries. At the last entry that the oldest database has applied, its rows show
-  //    the revisions of the values that the pass has at that position. Without a database, that
-  //    position is -1, which no entry has.
-  const [oldest] = databases;
-  const matchPosition = oldest === undefined ? -1 : positionIn(stretch, oldest.consistentIndex);
-  let creationSteps = new Set<number>();
-  if (walDir !== undefined) {
-    const batches = requestsOf(dependencies, {
-      walDir,
-      stretch,
-      committedTo,
-      onProgress: (bytesDone, bytesTotal) => onProgress({ phase: "log", bytesDone, bytesTotal }),
-    });
-    for await (const requests of batches) {
-      for (const request of requests) {
-        await pass.follow(request);
-        if (pass.position === matchPosition) {
-          creationSteps = await matchDatabaseRows(dependencies, oldest!, pass);
-        }
-      }
-    }
-  }
+  // The seeds wait for the first entry, whose revision says which rows are older than the log.
+  let changes: LogChanges | undefined;
+  await readLog(async (entries) => {
+    changes ??= await begin(revisionsBefore(entries[0]!.outcome));
+    for (const entry of entries) await changes.follow(entry);
+  });
+  const revision = sources.database?.revision ?? 1;
+  return changes ?? begin([revision, revision]);
+}
 
-  // 2. Each database shows the revision after its last applied entry. That makes the entry an
-  //    anchor, from which the revisions of other entries are counted.
-  for (const { consistentIndex, revision } of databases) {
-    pass.evidence.addAnchor(positionIn(stretch, consistentIndex), revision, "database");
-  }
-  return { pass, creationSteps, bounds: pass.evidence.solve(startRevisionMin) };
+async function readStretch(
+  dependencies: ReplayDependencies,
+  { scratch: [, scratch], onProgress }: DeducedOptions,
+  { log, stretch }: DeductionSources,
+  onEntries: EntryReceiver["onEntries"],
+): Promise<void> {
+  if (log === undefined) return;
+  const showProgress = (bytesDone: number, bytesTotal: number): void =>
+    onProgress({ phase: "log", bytesDone, bytesTotal });
+  const onPause: EntryReceiver["onPause"] = ({ bytesRead, bytesTotal }) => {
+    showProgress(bytesRead, bytesTotal);
+    return true;
+  };
+
+  // The times of the entries are not needed.
+  const timesOf = (): Promise<undefined> => Promise.resolve(undefined);
+  const options = {
+    fromIndex: stretch.first,
+    toIndex: stretch.last,
+    scratch,
+    onProgress: showProgress,
+  };
+  await readEntries({ ...dependencies, timesOf }, log, options, { onEntries, onPause });
 }

@@ -52,8 +52,12 @@ async function play(
   return done;
 }
 
-for (const isPlain of [false, true]) {
-  test(`what is deduced without a doubt is true, and little is in doubt: ${isPlain ? "any requests" : "as Kubernetes writes"}`, async () => {
+for (const [title, isPlain, hasRecord, certainShare] of [
+  ["as Kubernetes writes", false, false, 0.95],
+  ["any requests", true, false, 0.8],
+  ["any requests, with the record", true, true, 1],
+] as const) {
+  test(`what is deduced without a doubt is true, and little is in doubt: ${title}`, async () => {
     let [inLog, certain] = [0, 0];
     for (let seed = 1; seed <= SEEDS; seed++) {
       const [f, random, seen] = [
@@ -61,6 +65,7 @@ for (const isPlain of [false, true]) {
         new SeededRandom(seed),
         new Map<string, number[]>(),
       ];
+      f.hasRecord = hasRecord;
       await play(f, random, 10, isPlain, seen);
       await f.backUp();
       await play(f, random, 5, isPlain, seen);
@@ -71,7 +76,10 @@ for (const isPlain of [false, true]) {
       await f.withDeduced(random.oneIn(2) ? BACKUP : undefined, (keyHistory) => {
         for (const { index, revision, before, after } of done) {
           const place = `seed ${seed}, entry ${index}`;
-          const { steps, from } = keyHistory.locate({ from: { index }, to: { index } }, "");
+          const { steps, from, isIncomplete, unlistedCount } = keyHistory.locate(
+            { from: { index }, to: { index } },
+            "",
+          );
           assert.equal(from.revision ?? revision, revision, place);
           const found = new Map(
             [...changesIn(keyHistory, steps, () => true)].map((change) => [
@@ -79,11 +87,19 @@ for (const isPlain of [false, true]) {
               change.before,
             ]),
           );
+          const unlistedKeys = KEYS.filter(
+            (key) => before.get(key)?.revision !== after.get(key)?.revision && !found.has(key),
+          );
+          if (!isIncomplete) assert.deepEqual(unlistedKeys, [], place);
+          if (unlistedCount !== undefined) assert.equal(unlistedCount, unlistedKeys.length, place);
+
           for (const key of KEYS) {
             const [state, old] = [found.get(key), before.get(key)];
             const isChanged = old?.revision !== after.get(key)?.revision;
             const isCertain = typeof state === "object" && state.doubt === undefined;
+            if (state === "missing") assert.ok(isChanged && old === undefined, place);
             if (isCertain) {
+              assert.ok(isChanged, place);
               assert.deepEqual(
                 [textOf(state.value), state.revision ?? old?.revision],
                 [old?.value, old?.revision],
@@ -98,7 +114,7 @@ for (const isPlain of [false, true]) {
       });
     }
     assert.ok(
-      certain >= (isPlain ? 0.8 : 0.95) * inLog,
+      certain >= certainShare * inLog,
       `${certain} of ${inLog} old values that the log has are certain`,
     );
   });

@@ -1,6 +1,5 @@
 /**
- * When `walnut undo` cannot replay a log, it infers what the requests did in several passes through
- * that log (`deduce.ts`). This file presents the last pass as a key history (`../key-history.ts`).
+ * Presents the seeds and the changes of a log (`deduce.ts`) as a key history (`../key-history.ts`).
  *
  * The key history's store has a record of what is known after each change (`known-keys.ts`),
  * instead of the cluster's value. Each record has a revision of that store to itself, which is
@@ -10,9 +9,8 @@
  * 2. the deletions between the backup and the log, whose revisions are not known;
  * 3. the changes that the entries of the log have made.
  *
- * Entries are numbered by their position: 1 is the first entry that is read, and 0 stands for
- * everything before it. The backup is a database that ends before the log begins. The part of the
- * history between the two is called the gap.
+ * The backup is a database that ends before the log begins. The part of the history between the two
+ * is called the gap.
  */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
 import type { BaseFile } from "../../../recovery/replay/base-files.ts";
@@ -30,21 +28,10 @@ import {
   type Steps,
   type KeyHistory,
 } from "../key-history.ts";
-import type { Seeds } from "./databases.ts";
 import { decodeRecord } from "./known-keys.ts";
-import type { LogPass } from "./log-pass.ts";
-import { indexAt, positionIn, type Stretch } from "./log-stretch.ts";
-import type { RevisionBounds } from "./revision-bounds.ts";
-import type { DeductionSources } from "./sources.ts";
-
-/** A finished pass through the log, and what follows from it. */
-export interface PassResult {
-  readonly pass: LogPass;
-  /** The steps that have created their keys, where only the database shows that. */
-  readonly creationSteps: ReadonlySet<number>;
-  /** The lowest and the highest possible revision after each entry. */
-  readonly bounds: RevisionBounds;
-}
+import type { BlindDeletion, LogChanges } from "./log-changes.ts";
+import type { Seeds } from "./seeds.ts";
+import { type DeductionSources, indexAt, positionIn, type Stretch } from "./sources.ts";
 
 export class DeducedHistory implements KeyHistory {
   readonly store: Store;
@@ -54,69 +41,69 @@ export class DeducedHistory implements KeyHistory {
   readonly backup: BaseFile | undefined;
   /** The committed entries that were followed. */
   readonly stretch: Stretch;
+  /** Whether the outcome of some write is not known. */
+  readonly hasOpenOutcomes: boolean;
 
   /** The compact revision of the database that gave the seeds, or Infinity without a database. */
   readonly #compactRevision: number;
   readonly #seeds: Seeds;
-  readonly #pass: LogPass;
-  readonly #creationSteps: ReadonlySet<number>;
-  readonly #bounds: RevisionBounds;
+  readonly #changes: LogChanges;
 
   constructor(
-    { stretch, databases, backup }: DeductionSources,
-    seeds: Seeds,
-    { pass, creationSteps, bounds }: PassResult,
+    { stretch, database, backup }: DeductionSources,
+    changes: LogChanges,
     memoryLimitBytes: number | undefined,
   ) {
-    this.store = pass.keys.store;
+    this.store = changes.keys.store;
     this.memoryLimitBytes = memoryLimitBytes;
     this.backup = backup;
-    this.stretch = { first: stretch.first, last: indexAt(stretch, pass.position) };
-    this.#compactRevision = databases[0]?.compactRevision ?? Infinity;
-    this.#seeds = seeds;
-    this.#pass = pass;
-    this.#creationSteps = creationSteps;
-    this.#bounds = bounds;
+    this.hasOpenOutcomes = changes.hasDoubts;
+    this.stretch = { first: stretch.first, last: indexAt(stretch, changes.position) };
+    this.#compactRevision = database?.compactRevision ?? Infinity;
+    this.#seeds = changes.seeds;
+    this.#changes = changes;
   }
 
   stateOf(keyValue: KeyValue | undefined): KeyState {
     // A deletion leaves a record, too. So a key without a record is unknown, and not missing.
     if (keyValue === undefined) return "unknown";
-    const { exists, value, lease, doubt, revision, step } = decodeRecord(keyValue);
-    // A key exists without a known value after a put with `ignoreValue`.
+    const { exists, value, lease, doubt, revision } = decodeRecord(keyValue);
     if (value === undefined) return exists ? "unknown" : "missing";
-    return {
-      value,
-      valueBytes: value.length,
-      lease,
-      doubt,
-      // A record from the log has the revision 0, since its revision is that of its entry.
-      revision: revision === 0 ? this.historyPositionOf(step).revision : revision,
-    };
+    return { value, valueBytes: value.length, lease, doubt, revision: revision || undefined };
   }
 
   stateBefore(key: Uint8Array, step: number, oldKeyValue: KeyValue | undefined): KeyState {
-    // `previous` is what the change has revealed about the state before it: that the key was
-    // `missing`, or that the backup's value is `confirmed` as still current. `doubt` is set if the
-    // change itself may be wrong.
+    // `previous` is what the change has revealed about the state before it. `doubt` is set if the
+    // change may not have happened, and then there may be nothing to put back.
     const { previous, doubt } = decodeRecord(keyValueAt(this.store, key, step)!);
-    if (this.#creationSteps.has(step)) return "missing";
+    const isSeed = this.#changes.positionOf(step) === 0;
+    const changeDoubt = doubt === "request" ? doubt : undefined;
 
-    if (previous === "missing") {
-      // A key that was deleted and created again between the backup and the log did have a value.
-      const wasRecreatedInGap = this.#pass.positionOf(step) === 0 && oldKeyValue !== undefined;
-      if (!wasRecreatedInGap) return "missing";
+    // A key that was deleted and created again between the backup and the log did have a value.
+    const wasRecreatedInGap = isSeed && oldKeyValue !== undefined;
+    if (previous === "missing" && !wasRecreatedInGap) {
+      return changeDoubt === undefined ? "missing" : "unknown";
     }
 
     const state = this.stateOf(oldKeyValue);
-    const isConfirmed = previous === "confirmed" && doubt === undefined;
-    return isConfirmed && typeof state !== "string" ? { ...state, doubt: undefined } : state;
+    if (state === "unknown") return state;
+    if (state === "missing") {
+      const isCertain = (changeDoubt ?? decodeRecord(oldKeyValue!).doubt) === undefined;
+      return isCertain || isSeed ? state : "unknown";
+    }
+    return {
+      ...state,
+      doubt: previous === "confirmed" ? changeDoubt : (state.doubt ?? changeDoubt),
+    };
   }
 
   historyPositionOf(step: number): HistoryPosition {
-    const position = this.#pass.positionOf(step);
+    const position = this.#changes.positionOf(step);
     if (position > 0) {
-      return { index: indexAt(this.stretch, position), revision: this.#bounds.exact(position) };
+      return {
+        index: indexAt(this.stretch, position),
+        revision: this.#changes.revisionAt(position),
+      };
     }
     return { index: undefined, revision: this.#seeds.revisions[step - this.firstStep] };
   }
@@ -138,7 +125,7 @@ export class DeducedHistory implements KeyHistory {
    */
   locate({ from, to }: Points, prefix: string): LocatedRequests {
     // 1. Find the positions. A range that begins at a purged entry is cut to the log.
-    const lastPosition = to === "end" ? this.#pass.position : this.#positionOf(to);
+    const lastPosition = to === "end" ? this.#changes.position : this.#positionOf(to);
     const beginsAtPurgedEntry = "index" in from && from.index < this.stretch.first;
     if (beginsAtPurgedEntry && lastPosition === 0) {
       throw notReachedError(`entry ${from.index}`, this.#describeStretch());
@@ -150,11 +137,11 @@ export class DeducedHistory implements KeyHistory {
     const toRevisionBeforeLog = maybeRevisionBeforeLog(to, lastPosition);
     const stepBefore =
       fromRevisionBeforeLog === undefined
-        ? this.#pass.lastStepUpTo(firstPosition - 1)
+        ? this.#changes.lastStepUpTo(firstPosition - 1)
         : this.#lastSeedStepUpTo(fromRevisionBeforeLog - 1);
     const last =
       toRevisionBeforeLog === undefined
-        ? this.#pass.lastStepUpTo(lastPosition)
+        ? this.#changes.lastStepUpTo(lastPosition)
         : this.#lastSeedStepUpTo(toRevisionBeforeLog);
 
     // 3. The deletions between the backup and the log have no known revisions. So they count only
@@ -171,39 +158,29 @@ export class DeducedHistory implements KeyHistory {
     const beginsInCompactedHistory =
       fromRevisionBeforeLog !== undefined && fromRevisionBeforeLog <= this.#compactRevision;
     const isCoveredByBackup = coversGap && this.backup !== undefined;
-    const isIncomplete =
-      beginsAtPurgedEntry ||
-      this.#hasBlindDeletion(firstPosition, lastPosition, prefix) ||
-      (beginsInCompactedHistory && !isCoveredByBackup);
+    const lacksRequests = beginsAtPurgedEntry || (beginsInCompactedHistory && !isCoveredByBackup);
+    const blindDeletions = this.#changes.blindDeletions.filter(
+      ({ position, range }) =>
+        position >= firstPosition &&
+        position <= lastPosition &&
+        (range === undefined || overlapsPrefix(range, prefix)),
+    );
 
     return {
       steps,
       from: this.#describePoint(firstPosition, fromRevisionBeforeLog),
       to: this.#describePoint(lastPosition, toRevisionBeforeLog),
       rejection: undefined,
-      isIncomplete,
+      isIncomplete: lacksRequests || blindDeletions.length > 0,
+      unlistedCount: lacksRequests ? undefined : maybeCountKeys(blindDeletions),
     };
-  }
-
-  /**
-   * Whether an entry between two positions may have deleted unknown keys under the prefix. Such a
-   * deletion is called blind. The blind revocation of a lease, which has no `range`, is presumed to
-   * find no keys (`log-pass.ts`). So it counts only if it is the only selected entry.
-   */
-  #hasBlindDeletion(firstPosition: number, lastPosition: number, prefix: string): boolean {
-    return this.#pass.blindDeletions.some(({ position, range }) => {
-      if (position < firstPosition || position > lastPosition) return false;
-      return range === undefined ? firstPosition === lastPosition : overlapsPrefix(range, prefix);
-    });
   }
 
   #describePoint(position: number, revisionBeforeLog: number | undefined): HistoryPosition {
     if (revisionBeforeLog !== undefined) return { index: undefined, revision: revisionBeforeLog };
-    const hasChanged = position > 0 && this.#bounds.hasChanged(position) === true;
-    return {
-      index: indexAt(this.stretch, position),
-      revision: hasChanged ? this.#bounds.exact(position) : undefined,
-    };
+    const revision = this.#changes.revisionAt(position);
+    const hasChanged = position > 0 && (revision ?? 0) > this.#changes.highRevisions[position - 1]!;
+    return { index: indexAt(this.stretch, position), revision: hasChanged ? revision : undefined };
   }
 
   /** Returns the step of the last seed up to a revision, or `firstStep - 1` if there is none. */
@@ -225,15 +202,15 @@ export class DeducedHistory implements KeyHistory {
     const name = `revision ${point.revision}`;
     // The revision may have been reached at `first`, and has certainly been reached at `last`. Each
     // is -1 if there is no such position.
-    const { first, last } = this.#bounds.positionsOf(point.revision);
-    if (first < 0 || first > this.#pass.position) {
-      throw notReachedError(name, `the last one is ${this.#bounds.high(this.#pass.position)}`);
-    }
+    const { lowRevisions, highRevisions } = this.#changes;
+    const first = highRevisions.findIndex((high) => high >= point.revision);
+    const last = lowRevisions.findIndex((low) => low >= point.revision);
+    if (first < 0) throw notReachedError(name, `the last one is ${highRevisions.at(-1)}`);
     if (first !== last) throw notReachedError(name, this.#describeCandidates(first, last));
     return first;
   }
 
-  /** Tells the user which entries may have made a revision, given the result of `positionsOf`. */
+  /** Tells the user which entries may have made a revision. */
   #describeCandidates(firstPosition: number, lastPosition: number): string {
     const low = indexAt(this.stretch, Math.max(1, firstPosition));
     const high = lastPosition < 0 ? this.stretch.last : indexAt(this.stretch, lastPosition);
@@ -256,6 +233,12 @@ export class DeducedHistory implements KeyHistory {
 function maybeRevisionBeforeLog(point: Points["to"], position: number): number | undefined {
   if (position !== 0 || point === "end") return undefined;
   return "revision" in point ? point.revision : undefined;
+}
+
+/** Returns the number of keys without a record that deletions have found, if it is known. */
+function maybeCountKeys(deletions: readonly BlindDeletion[]): number | undefined {
+  const counts = deletions.map(({ keyCount }) => keyCount).filter((count) => count !== undefined);
+  return counts.length === deletions.length ? counts.reduce((a, b) => a + b, 0) : undefined;
 }
 
 function notReachedError(pointName: string, reason: string): ReplayError {

@@ -1,6 +1,5 @@
 /**
- * When `walnut undo` cannot replay a log, it infers what the requests did in several passes through
- * that log (`deduce.ts`). This file holds what one pass knows about each key. The knowledge is kept
+ * Holds what is known about each key of a deduced key history (`deduce.ts`). The knowledge is kept
  * in a scratch MVCC store, so that the values need no memory, and so that the earlier states of a
  * key stay readable.
  *
@@ -11,9 +10,9 @@
  *
  * ```text
  * byte  0      flags
- * bytes 1-32   revision, revisionAbove, version and createRevision, as doubles
- * bytes 33-40  lease
- * bytes 41-    value
+ * bytes 1-8    revision, as a double
+ * bytes 9-16   lease
+ * bytes 17-    value
  * ```
  */
 import { EMPTY_BYTES } from "../../../base/binary/bytes.ts";
@@ -22,18 +21,21 @@ import type { FileMemory } from "../../../base/platform/file-memory.ts";
 import { silentLog } from "../../../base/platform/log.ts";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.ts";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.ts";
+import { isPut } from "../../../base/proto/txn-walk.ts";
 import { mebibytes } from "../../../base/units.ts";
+import type { KeyAction } from "../../../readers/log/inference/request-paths.ts";
 import type { ReplayDependencies } from "../../../recovery/replay/replay.ts";
 import { scratchEngine } from "../../../recovery/replay/state-machine.ts";
 import { Backend } from "../../../storage/mvcc/backend/backend.ts";
 import type { TextKeyRange } from "../../../storage/mvcc/key-index/key-index.ts";
+import { keyRangeOf } from "../../../storage/mvcc/requests/requests.ts";
 import { Store } from "../../../storage/mvcc/store.ts";
 import type { Doubt } from "../key-history.ts";
 
-/** The state of a key after a change. A number that is not known is 0. */
+/** The state of a key after a change. */
 export interface KeyRecord {
   readonly exists: boolean;
-  /** Undefined if the key is missing, or if a put with `ignoreValue` has kept an unknown value. */
+  /** Undefined if the key is missing, or if its value is not known. */
   readonly value: Uint8Array | undefined;
   readonly lease: bigint;
   /**
@@ -43,25 +45,11 @@ export interface KeyRecord {
   readonly doubt: Doubt | undefined;
   /**
    * What the change has revealed about the state before it: that the key was `missing`, or that the
-   * previous record, which is from a backup, is `confirmed` as still current.
+   * previous record, which is in doubt, is `confirmed` as current.
    */
   readonly previous: "missing" | "confirmed" | undefined;
-  /**
-   * The mod revision, if the record is from a database. For a record from the log it is 0, since
-   * the mod revision is that of the record's entry, which `revision-bounds.ts` works out.
-   */
+  /** The mod revision, or 0 if it is not known. */
   readonly revision: number;
-  /** The mod revision is known to be greater than this revision of an earlier version. */
-  readonly revisionAbove: number;
-  /**
-   * Whether the writes up to this record form a chain, in which each write has compared the key's
-   * mod revision. In a chain, a request that compares with an outdated mod revision is recognized,
-   * because `revisionAbove` rules that revision out. After a write without such a compare, it
-   * cannot be told from a current request.
-   */
-  readonly isChained: boolean;
-  readonly version: number;
-  readonly createRevision: number;
 }
 
 /** A record that was read from the store. */
@@ -69,10 +57,6 @@ export interface StoredRecord extends KeyRecord {
   readonly key: Uint8Array;
   /** The step that has written this record. */
   readonly step: number;
-  /** The number of the key's records, up to and including this record. */
-  readonly recordCount: number;
-  /** The step that has written the key's first record. */
-  readonly firstStep: number;
 }
 
 /** The record of a key that does not exist. */
@@ -83,22 +67,20 @@ export const MISSING_RECORD: KeyRecord = {
   doubt: undefined,
   previous: undefined,
   revision: 0,
-  revisionAbove: 0,
-  isChained: false,
-  version: 0,
-  createRevision: 0,
 };
 
+/** Returns the record of a key that a request may have changed, although it probably has not. */
+export function doubtedRecord(old: KeyRecord | undefined): KeyRecord {
+  const { value, lease } = old ?? MISSING_RECORD;
+  return { ...MISSING_RECORD, exists: true, value, lease, doubt: "request" };
+}
+
 const REVISION_OFFSET = 1;
-const REVISION_ABOVE_OFFSET = 9;
-const VERSION_OFFSET = 17;
-const CREATE_REVISION_OFFSET = 25;
-const LEASE_OFFSET = 33;
-const VALUE_OFFSET = 41;
+const LEASE_OFFSET = 9;
+const VALUE_OFFSET = 17;
 
 const EXISTS_FLAG = 1;
 const HAS_VALUE_FLAG = 2;
-const IS_CHAINED_FLAG = 64;
 
 // `doubt` and `previous` each take two bits of the flags, which are a position in these lists.
 const DOUBTS = [undefined, "backup", "request"] as const;
@@ -168,11 +150,15 @@ export class KnownKeys {
     }
   }
 
-  /** Yields the newest record of each key that is attached to a lease now. */
-  *attachedTo(lease: bigint): Generator<StoredRecord> {
-    for (const key of this.#keysByLease.get(lease) ?? []) {
+  /** Yields the newest record of each key that a write concerns, also of keys that are missing. */
+  *targetsOf(write: KeyAction): Generator<StoredRecord> {
+    if ("key" in write) {
+      yield* this.within(keyRangeOf(write.key, isPut(write) ? EMPTY_BYTES : write.rangeEnd));
+      return;
+    }
+    for (const key of this.#keysByLease.get(write.ID) ?? []) {
       for (const record of this.within({ key, end: undefined })) {
-        if (record.lease === lease) yield record;
+        if (record.lease === write.ID) yield record;
       }
     }
   }
@@ -201,20 +187,16 @@ function newKeySet(): Set<string> {
 }
 
 function encodeRecord(record: KeyRecord): Uint8Array {
-  const { exists, value, doubt, previous, isChained } = record;
+  const { exists, value, doubt, previous } = record;
   let flags = DOUBTS.indexOf(doubt) << DOUBT_SHIFT;
   flags |= PREVIOUS_STATES.indexOf(previous) << PREVIOUS_SHIFT;
   if (exists) flags |= EXISTS_FLAG;
   if (value !== undefined) flags |= HAS_VALUE_FLAG;
-  if (isChained) flags |= IS_CHAINED_FLAG;
 
   const bytes = new Uint8Array(VALUE_OFFSET + (value?.length ?? 0));
   const view = new DataView(bytes.buffer);
   bytes[0] = flags;
   view.setFloat64(REVISION_OFFSET, record.revision);
-  view.setFloat64(REVISION_ABOVE_OFFSET, record.revisionAbove);
-  view.setFloat64(VERSION_OFFSET, record.version);
-  view.setFloat64(CREATE_REVISION_OFFSET, record.createRevision);
   view.setBigInt64(LEASE_OFFSET, record.lease);
   bytes.set(value ?? EMPTY_BYTES, VALUE_OFFSET);
   return bytes;
@@ -231,14 +213,8 @@ export function decodeRecord(keyValue: KeyValue): StoredRecord {
     lease: view.getBigInt64(LEASE_OFFSET),
     doubt: DOUBTS[(flags >> DOUBT_SHIFT) & TWO_BITS],
     previous: PREVIOUS_STATES[(flags >> PREVIOUS_SHIFT) & TWO_BITS],
-    isChained: (flags & IS_CHAINED_FLAG) !== 0,
     revision: view.getFloat64(REVISION_OFFSET),
-    revisionAbove: view.getFloat64(REVISION_ABOVE_OFFSET),
-    version: view.getFloat64(VERSION_OFFSET),
-    createRevision: view.getFloat64(CREATE_REVISION_OFFSET),
     key: keyValue.key,
     step: keyValue.modRevision,
-    recordCount: keyValue.version,
-    firstStep: keyValue.createRevision,
   };
 }

@@ -35,6 +35,8 @@ import type { KeyChange, KeyState } from "../key-history.ts";
 const WAL = `${DATA_DIR}/member/wal`;
 const DB = `${DATA_DIR}/member/snap/db`;
 const COPY = { walDir: "/data/copy/wal", snapDir: "/data/copy/snap" };
+const RECORD = `${DATA_DIR}/member/outcomes`;
+const COPIED_RECORD = "/data/copy/outcomes";
 export const BACKUP = "/data/backup.db";
 
 /** The texts that the API gives to the member's errors. */
@@ -71,6 +73,8 @@ export class UndoFixture {
   readonly #running: RunningMember;
   /** Segments that begin before this entry count as purged. */
   #firstKept = 0;
+  /** Whether `undo` gets the record of outcomes. Without it, the directory is like one of etcd. */
+  hasRecord = false;
 
   private constructor(running: RunningMember) {
     this.#running = running;
@@ -161,6 +165,8 @@ export class UndoFixture {
       await this.put("~filler", "x".repeat(2_000));
       this.#firstKept = (await listSegments(this.#running.disk, WAL)).at(-1)!.index;
     } while (this.#firstKept <= purged);
+    // Like a real log, the rest does not consist only of requests that may all have failed.
+    await this.put("~filler", `kept ${this.index}`);
   }
 
   /**
@@ -201,7 +207,7 @@ export class UndoFixture {
       });
       assert.deepEqual(
         (await disk.list("/data/copy")).map(({ name }) => name),
-        ["snap", "wal"],
+        ["outcomes", "snap", "wal"],
         "scratch files are left",
       );
       return value!;
@@ -281,7 +287,7 @@ export class UndoFixture {
 
   async #withCopy<Value>(work: () => Promise<Value>): Promise<Value> {
     const { disk } = this.#running;
-    for (const folder of ["/data/copy", COPY.walDir, COPY.snapDir]) {
+    for (const folder of ["/data/copy", COPY.walDir, COPY.snapDir, COPIED_RECORD]) {
       await disk.makeFolder(folder);
     }
     await this.#copyDatabase(`${COPY.snapDir}/db`);
@@ -290,10 +296,20 @@ export class UndoFixture {
         disk.writeAll(`${COPY.walDir}/${name}`, disk.readAll(`${WAL}/${name}`));
       }
     }
+    if (this.hasRecord) await this.#copyRecord();
     try {
       return await this.wait(work());
     } finally {
       await disk.removeTree("/data/copy");
+    }
+  }
+
+  async #copyRecord(): Promise<void> {
+    const { disk, clock } = this.#running;
+    // The member writes its record a moment after it has applied an entry.
+    await this.wait(new Promise<void>((resolve) => void clock.after(1_000, resolve)));
+    for (const { name } of await disk.list(RECORD)) {
+      disk.writeAll(`${COPIED_RECORD}/${name}`, disk.readAll(`${RECORD}/${name}`));
     }
   }
 

@@ -67,3 +67,11 @@ export class DeniedError extends AuthError {
     this.needs = needs;
   }
 }
+
+/**
+ * Rethrows an error, and keeps a denial out of the log and of `walnut doctor`. It is for a call
+ * that clients make by themselves, and do without if it is denied.
+ */
+export function rethrowUnreported(error: unknown): never {
+  throw error instanceof DeniedError ? new AuthError(error.code, error.detail) : error;
+}

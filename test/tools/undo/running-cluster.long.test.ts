@@ -51,7 +51,7 @@ async function enableAuth(url: string): Promise<void> {
   }
 }
 
-test("root undoes a deletion by its time, behind a compaction and after a purge", async (t) => {
+test("root undoes a user's requests by their time, behind a compaction and after a purge", async (t) => {
   const { url, walDir, client } = await startMember(t);
   await until(async () => {
     await client.put("filler", "x".repeat(3000));
@@ -84,7 +84,7 @@ test("root undoes a deletion by its time, behind a compaction and after a purge"
     "undo",
     from,
     "--to=end",
-    "--only-deletes",
+    "--only-user=ann",
     `--endpoints=${url}`,
     ROOT,
   );

@@ -26,6 +26,7 @@ import {
 import { mebibytes } from "../../../base/units.ts";
 import type { Call, MessageInParts } from "../../../net/grpc/handler.ts";
 import { GrpcError, GrpcStatus } from "../../../net/grpc/status.ts";
+import { rethrowUnreported } from "../../auth/errors.ts";
 import { checkCall, decodeRequest, type ServiceDependencies } from "../request-handling.ts";
 import { requireLogReader } from "./caller.ts";
 import { ServedFiles, type WrittenEnd } from "./served-files.ts";
@@ -63,7 +64,8 @@ export class LogService {
   async *list(bytes: Uint8Array, call: Call): AsyncGenerator<Uint8Array> {
     const { clock, member } = this.#dependencies;
     const { awaitedIndex } = decodeRequest(ListRequest, bytes);
-    await this.#admit(call);
+    // `undo` asks on behalf of any user, which is no reason to advise giving that user the role root.
+    await this.#admit(call).catch(rethrowUnreported);
 
     const deadline = clock.now() + LOG_WAIT_MS;
     while (member.files.appliedIndex < awaitedIndex && clock.now() < deadline) {
@@ -113,7 +115,7 @@ export class LogService {
   }
 
   async #admit(call: Call): Promise<void> {
-    checkCall(this.#dependencies, call, "unary", true);
+    checkCall(this.#dependencies, call, "stream", true);
     await requireLogReader(this.#dependencies.member.access, call);
   }
 

@@ -27,7 +27,7 @@ import {
   StatusRequest,
   StatusResponse,
 } from "../../../base/proto/generated/etcdserverpb/maintenance.ts";
-import { AuthError, DeniedError } from "../../auth/errors.ts";
+import { rethrowUnreported } from "../../auth/errors.ts";
 import type { CallContext } from "../../member/contract.ts";
 import type { MemberServices } from "../../member/services.ts";
 import { clusterBehaviour } from "../../../base/versions/cluster.ts";
@@ -62,6 +62,7 @@ function statusHandler(dependencies: ServiceDependencies): Handler {
   const { member } = dependencies;
   const serve = async (_request: StatusRequest, context: CallContext): Promise<StatusResponse> => {
     if (behaviourOf(member).statusCaller === "root") {
+      // Clients ask for the status by themselves, to find a working member.
       await member.access.requireAdmin(context).catch(rethrowUnreported);
     } else {
       await member.access.requireUser(context);
@@ -70,14 +71,6 @@ function statusHandler(dependencies: ServiceDependencies): Handler {
   };
   const isServedByLearner = (): boolean => true;
   return unary(dependencies, StatusRequest, StatusResponse, serve, isServedByLearner);
-}
-
-/**
- * Rethrows an error, and keeps a denial out of the log and of `walnut doctor`. Clients ask for the
- * status by themselves to find a working member, and do without it if that is denied.
- */
-function rethrowUnreported(error: unknown): never {
-  throw error instanceof DeniedError ? new AuthError(error.code, error.detail) : error;
 }
 
 function hashHandler(dependencies: ServiceDependencies): Handler {

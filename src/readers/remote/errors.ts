@@ -1,5 +1,6 @@
 /** The errors of reading the log of a running cluster. */
 import { CodedError } from "../../base/errors.ts";
+import { RpcError } from "../../client/errors.ts";
 
 /**
  * - `LOG_NOT_SERVED`: the server is etcd, a proxy of etcd, or a release of Walnut before 0.10.
@@ -17,4 +18,9 @@ export class RemoteLogError extends CodedError<
 export function isLogWithheld(error: unknown): error is RemoteLogError {
   if (!(error instanceof RemoteLogError)) return false;
   return error.code === "LOG_NOT_SERVED" || error.code === "LOG_DENIED";
+}
+
+/** Whether a call was denied because of its user, and not because of its port or its proxy. */
+export function lacksRoleRoot(error: unknown): boolean {
+  return error instanceof RpcError && error.text === "etcdserver: permission denied";
 }

@@ -15,7 +15,7 @@ import { seconds } from "../../base/units.ts";
 import type { Client } from "../../client/client.ts";
 import { isMemberFault, RpcError } from "../../client/errors.ts";
 import { GrpcStatus } from "../../net/grpc/status.ts";
-import { RemoteLogError } from "./errors.ts";
+import { lacksRoleRoot, RemoteLogError } from "./errors.ts";
 
 /** This many reads are in flight together, so that a distant member is not read more slowly. */
 const PARALLEL_READS = 4;
@@ -154,8 +154,8 @@ function maybeRejection({ url }: Endpoint, cause: unknown): RemoteLogError | und
     return new RemoteLogError("LOG_NOT_SERVED", detail, { cause });
   }
   if (cause.status !== GrpcStatus.permissionDenied) return undefined;
-  const reason = cause.text.startsWith("walnut: ")
-    ? cause.text.slice("walnut: ".length)
-    : "only a user with the role root may read the log: connect as such a user";
+  const reason = lacksRoleRoot(cause)
+    ? "only a user with the role root may read the log: connect as such a user"
+    : cause.text.replace(/^walnut: /, "");
   return new RemoteLogError("LOG_DENIED", `${url}: ${reason}. Or ${OTHER_SOURCES}`, { cause });
 }

@@ -48,11 +48,12 @@ test("with authentication, only the role root reads the log", async (t) => {
   assert.match(await read(ann, run, segment), new RegExp(SECRET));
 
   await t.test("an application's user gets nothing, even with the name of a segment", async () => {
-    const isLogged = (): boolean => site.log("m1").some((line) => /denied.*"shop"/.test(line));
-    await site.must("walnut put /shop/color green --cluster-dir shop");
+    const isLogged = (): boolean =>
+      site.log("m1").some((line) => /denied.*"shop".*needs the role root/.test(line));
+    await site.must("walnut put /shop/items/color green --cluster-dir shop");
     await site.must("walnut undo --revision 4 --prefix /shop/ --cluster-dir shop");
     await assert.rejects(list(shop), DENIED);
-    assert.equal(isLogged(), false, "undo has done without the log");
+    assert.equal(isLogged(), false, "undo has done without the log and a snapshot");
     await assert.rejects(read(shop, run, segment), DENIED);
     await until(isLogged, "a line about the denied read");
     const certificate = "--cacert shop/ca.pem --cert shop/cert.pem --key shop/key.pem";

@@ -38,7 +38,7 @@ const RECORD_WAIT_MS_MAX = 1_000;
 /** The budget for unsent reads on a member that has no memory limit. */
 const UNSENT_BYTES_MAX = mebibytes(32);
 /** An estimate of the time for which encrypting and sending a byte occupies the event loop. */
-const WORK_MS_PER_BYTE = 1e-6;
+const WORK_MS_PER_BYTE = 2e-6;
 /** The protobuf tag of the field `data` of `ReadResponse`. */
 const DATA_TAG = 0x0a;
 

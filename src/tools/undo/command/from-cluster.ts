@@ -11,7 +11,7 @@
  */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { InvariantError } from "../../../base/errors.ts";
+import { type CodedError, InvariantError } from "../../../base/errors.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import type { Client } from "../../../client/client.ts";
@@ -19,7 +19,7 @@ import { isRejection, RpcError } from "../../../client/errors.ts";
 import { ViewError } from "../../../readers/database/errors.ts";
 import { diskWithFile } from "../../../readers/database/one-file-disk.ts";
 import { fetchSnapshot } from "../../../readers/database/server-snapshot.ts";
-import { isLogWithheld } from "../../../readers/remote/errors.ts";
+import { isLogWithheld, lacksRoleRoot } from "../../../readers/remote/errors.ts";
 import type { RemoteLog } from "../../../readers/remote/remote-log.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
 import { objectKeyOf } from "../../../readers/kubernetes/object-keys.ts";
@@ -72,7 +72,7 @@ export async function undoFromCluster(
     } catch (error) {
       const isUnavailable = isLogWithheld(error) || isTemporaryFileError(error);
       if (!isUnavailable || needsLog(flags)) throw error;
-      return await undoWithoutLog(cluster, error.detail);
+      return await undoWithoutLog(cluster, error);
     }
     return await usingLog(log, () => undoFromLog(cluster, log));
   } finally {
@@ -128,29 +128,36 @@ async function undoFromLog(cluster: Connected, log: RemoteLog): Promise<boolean>
 }
 
 /** @param reason why the log is not read */
-async function undoWithoutLog(cluster: Connected, reason: string): Promise<boolean> {
+async function undoWithoutLog(cluster: Connected, reason: CodedError<string>): Promise<boolean> {
   const { flags } = cluster;
   const points = await pointsOf(flags, () => {
     throw new InvariantError("only a log has times");
   });
   const job = jobOf(cluster, points);
+  // A user who lacks the role root gets no snapshot either, and the member would report the attempt.
+  const mayHaveSnapshot = !lacksRoleRoot(reason.cause);
   try {
-    if (!needsEachChange(flags)) return await undoFromHistory(cluster, job);
+    if (!needsEachChange(flags)) return await undoFromHistory(cluster, job, mayHaveSnapshot);
     return await undoFromSnapshot(cluster, job, await fetchDatabase(cluster));
   } catch (error) {
     const isOutOfReach = error instanceof ReplayError && error.code === "REPLAY_NOT_REACHED";
-    if (isOutOfReach) error.addAdvice(`The cluster's log was not read: ${reason}`);
+    if (isOutOfReach) error.addAdvice(`The cluster's log was not read: ${reason.detail}`);
     throw error;
   }
 }
 
-async function undoFromHistory(cluster: Connected, job: UndoJob): Promise<boolean> {
+async function undoFromHistory(
+  cluster: Connected,
+  job: UndoJob,
+  mayHaveSnapshot: boolean,
+): Promise<boolean> {
   const { platform, url, reader, selection } = cluster;
   const temporary = { disk: platform.disk, directory: tmpdir() };
   const options = { url, points: job.request.points, ...selection };
   let isComplete = true;
   await visitServerPlan(temporary, reader, options, async (plan) => {
-    const snapshot = hasKubernetesKeys(plan) ? await maybeFetchDatabase(cluster) : undefined;
+    const wantsSnapshot = mayHaveSnapshot && hasKubernetesKeys(plan);
+    const snapshot = wantsSnapshot ? await maybeFetchDatabase(cluster) : undefined;
     isComplete =
       snapshot === undefined
         ? await carryOut(plan, job.writer, job.request)

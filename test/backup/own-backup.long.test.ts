@@ -46,7 +46,7 @@ const withBackupIn = (site: SecureSite, name: string, folder: string): Promise<s
     `cp -r prod ${name}; sed -i 's|^backup-url:.*|backup-url: file://${site.path(folder)}|' ${name}/walnut.yml`,
   );
 
-/** The Timeline of `walnut open` with a cluster directory, and its range of all requests. */
+/** The Timeline of the backup in `walnut open` with a cluster directory, and its last request. */
 async function timelineOf(
   site: SecureSite,
   dir: string,
@@ -57,11 +57,11 @@ async function timelineOf(
     return (JSON.parse(lines.at(-1)!) as { result: View }).result;
   };
   try {
-    let activity = await read<ActivityView>("activity");
-    while (activity.progress !== null) activity = await read<ActivityView>("activity");
+    let activity = await read<ActivityView>("activity?of=backup");
+    while (activity.progress !== null) activity = await read<ActivityView>("activity?of=backup");
     return {
       activity,
-      range: await read<RangeView>(`range?from=${activity.last}&to=${activity.last}`),
+      range: await read<RangeView>(`range?of=backup&from=${activity.last}&to=${activity.last}`),
     };
   } finally {
     assert.equal(await open.stop(), 0);
@@ -185,7 +185,10 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     await site.fails("walnut history --cluster-dir prod", /missing required argument 'key'/);
     const { activity } = await timelineOf(site, "elsewhere");
     assert.equal(activity.unit, "revision");
-    assert.match(activity.warnings[0]!, /^Times and users need the cluster's backup.*no backup at/);
+    assert.match(
+      activity.warnings[0]!,
+      /^The cluster's backup, which has times and users, cannot be read.*no backup at/,
+    );
   });
 
   await t.test("the backup of another cluster is read only if it is named", async (inner) => {

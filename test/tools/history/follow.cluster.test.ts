@@ -72,7 +72,7 @@ test("a follower prints each request once, through kills and stalls", async (t) 
   };
 
   const stepCount = Math.ceil(REQUEST_COUNT / (2 * FAULT_COUNT + 1));
-  const leaderName = async (): Promise<string> => {
+  const leaderName = (): string => {
     const terms = NAMES.map((name) => {
       const line = site.log(name).findLast((each) => each.includes("became leader at term"));
       return Number(/at term (\d+)/.exec(line ?? "")?.[1] ?? 0);
@@ -87,7 +87,7 @@ test("a follower prints each request once, through kills and stalls", async (t) 
 
   await write(stepCount);
   for (let fault = 0; fault < FAULT_COUNT; fault++) {
-    const name = fault < 2 || random.oneIn(2) ? followedName() : await leaderName();
+    const name = fault < 2 || random.oneIn(2) ? followedName() : leaderName();
     if (fault % 2 === 0) {
       await Promise.all([
         write(stepCount),
@@ -127,4 +127,29 @@ test("a follower prints each request once, through kills and stalls", async (t) 
   t.diagnostic(
     `${revisions.length} requests, ${moveCount} moves; half appeared within ${Math.round(delays[delays.length >> 1]!)} ms`,
   );
+});
+
+test("--key and --user select requests, unless the connection needs them", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1");
+  await site.must(`walnut certificate shop --cluster-dir prod --readwrite /shop/ -o shop
+    walnut certificate root --cluster-dir prod -o admin
+    walnut put /shop/a 1 --cluster-dir shop
+    walnut put /shop/b 2 --cluster-dir shop
+    walnut put /shop/a 3 --cluster-dir prod
+    walnut user passwd root --cluster-dir prod --interactive=false <<<top`);
+
+  const url = `--endpoints ${site.urls[0]!} --cacert admin/ca.pem`;
+  for (const flags of [
+    "--cluster-dir prod --key /shop/a --user shop",
+    `${url} --cert admin/cert.pem --key admin/key.pem --only-key /shop/a --only-user shop`,
+    `${url} --cert shop/cert.pem --key shop/key.pem --user root:top --only-key /shop/a --only-user shop`,
+  ]) {
+    assert.match(
+      await site.must(`walnut log ${flags}`),
+      /^.*request\n.* put "\/shop\/a" "1"\n$/,
+      flags,
+    );
+  }
 });

@@ -151,6 +151,26 @@ test("a recorded log gives its revisions without db, also after a purge", async 
   assert.deepEqual(await find(62), { kind: "newer", lastRevision: 61 });
 });
 
+test("a reading from a time opens no segment that has ended before it", async () => {
+  const { disk, run } = await memberWithPuts();
+  const paths = (await listSegments(disk, SOURCE.walDir)).map(
+    ({ name }) => `${SOURCE.walDir}/${name}`,
+  );
+  const timesOf: EntryDependencies["timesOf"] = (path) =>
+    Promise.resolve({ modifiedMs: paths.indexOf(path), createdMs: 0 });
+  const opened = new Set<string>();
+  const open = disk.open.bind(disk);
+  disk.open = (path, mode) => {
+    if (path.endsWith(".wal")) opened.add(path);
+    return open(path, mode);
+  };
+
+  const options = { ...SCRATCH, fromMs: paths.length - 2 };
+  await run((d) => readEntries({ ...d, timesOf }, SOURCE, options, { onEntries: () => undefined }));
+  assert.ok(paths.length > 3, paths.join());
+  assert.deepEqual([...opened], paths.slice(-2));
+});
+
 test("a replay fills a gap in the record, unless it misses the next recorded revision", async () => {
   const { disk, indexes, run } = await memberWithPuts();
   const [, removedIndex, nextIndex] = await listRecordFiles(disk, SOURCE.outcomesDir!);

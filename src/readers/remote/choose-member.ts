@@ -5,10 +5,10 @@
  * is cut off lacks the newest entries, and a member that has just joined lacks the old ones. So the
  * choice is the member whose log begins first, among those that prove to be current.
  */
-import { setTimeout as pause } from "node:timers/promises";
 import type { Member } from "../../base/proto/generated/etcdserverpb/cluster.ts";
 import type { Client } from "../../client/client.ts";
 import { isMemberFault } from "../../client/errors.ts";
+import { pause } from "../../client/timers.ts";
 import { SegmentFollower } from "../../storage/wal/follow/segment-follower.ts";
 import { listSegments } from "../../storage/wal/segment-files.ts";
 import { joinPath } from "../../base/platform/paths.ts";
@@ -40,16 +40,18 @@ export async function chooseMember(
   const candidates: (Candidate | undefined)[] = endpoints.map(() => undefined);
   const errors: unknown[] = [];
   const graceEnd = Promise.withResolvers<void>();
+  const search = new AbortController();
   const probes = endpoints.map(async (endpoint, position) => {
     try {
       const candidate = await probe(endpoint, options);
       candidates[position] = candidate;
-      if (candidate.isCurrent) graceEnd.resolve(pause(GRACE_MS, undefined, { ref: false }));
+      if (candidate.isCurrent) graceEnd.resolve(pause(GRACE_MS, search.signal));
     } catch (error) {
       errors.push(error);
     }
   });
   await Promise.race([Promise.all(probes), graceEnd.promise]);
+  search.abort();
 
   const [best] = candidates.filter((candidate) => candidate !== undefined).sort(byPreference);
   if (best !== undefined) return best;

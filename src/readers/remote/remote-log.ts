@@ -7,9 +7,9 @@
  * differ in their bytes. If that member is lost, the caller opens another `RemoteLog`, and goes on
  * by index.
  */
-import { setTimeout as pause } from "node:timers/promises";
 import type { Client } from "../../client/client.ts";
 import { isMemberFault } from "../../client/errors.ts";
+import { monotonicNow, pause } from "../../client/timers.ts";
 import { oneFileDisk } from "../database/one-file-disk.ts";
 import type { LogSource } from "../log/log-source.ts";
 import type { ReadFileTimes } from "../log/times/file-dates.ts";
@@ -134,9 +134,9 @@ export class RemoteLog {
 
   /** @throws RemoteLogError `LOG_MEMBER_LOST` also if the member stands still while others go on */
   async #waitForMore(): Promise<void> {
-    const earlyMs = this.#refreshedAt + REFRESH_INTERVAL_MS_MIN - performance.now();
+    const earlyMs = this.#refreshedAt + REFRESH_INTERVAL_MS_MIN - monotonicNow();
     if (earlyMs > 0) await pause(earlyMs);
-    this.#refreshedAt = performance.now();
+    this.#refreshedAt = monotonicNow();
 
     const awaitedIndex = this.appliedIndex + 1;
     const isBehind = this.#othersAppliedIndex >= awaitedIndex;

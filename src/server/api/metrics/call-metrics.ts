@@ -23,8 +23,8 @@ const GRPC_TYPES: Record<HandlerKind, string> = {
 const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"];
 const DURATION_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** The methods that etcd's metrics page lists only after their first call. */
-const LISTED_WHEN_CALLED = /^\/(?:v3lockpb|v3electionpb)\./;
+/** The methods that etcd's metrics page lists only after their first call, and Walnut's own. */
+const LISTED_WHEN_CALLED = /^\/(?:v3lockpb|v3electionpb|walnutpb)\./;
 /**
  * Walnut serves this method whichever version it acts as. It is listed before its first call only
  * if that version of etcd has it.

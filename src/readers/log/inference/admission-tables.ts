@@ -1,7 +1,6 @@
 /**
- * Helps `walnut log` and `walnut history` to find out which requests the server has rejected. It
- * applies each request to four tables in a `KnownState`: users and roles, alarms, leases, and
- * members. The result is the request's mark, which says what is known about its outcome
+ * Finds out which requests the server has rejected. It applies each request to four tables in a
+ * `KnownState`: users and roles, alarms, leases, and members. The result is the request's mark
  * (`marks.ts`). Permissions and members are checked with the server's own code.
  *
  * The mark `admitted` means that no permission check and no alarm has rejected the request, which
@@ -38,7 +37,7 @@ import {
 } from "../../../server/member/tables/auth-applier.ts";
 import { costOfTxn } from "../../../server/member/tables/quota.ts";
 import { NO_OWNER, type KnownState, type LeaseFacts } from "./known-state.ts";
-import { isRejected, outcomeOf, type Mark, type Marks } from "./marks.ts";
+import { isRejected, type Mark, type Marks } from "./marks.ts";
 
 /**
  * The mark of a request, or `diverges` if these tables may differ from what really happened. That
@@ -328,10 +327,7 @@ export class AdmissionTables {
 
     if (mayFail) return "admitted";
     if (usesMissingLease) return hasCompares ? "admitted" : "rejected:LEASE_NOT_FOUND";
-    if (request.txn === undefined) return "applied";
-    // The transaction was applied. The mark `then` says that it took its success branch, and
-    // `accepted` says that its branch is not known.
-    return request.txn.compare.length === 0 ? "then" : "accepted";
+    return "applied";
   }
 
   /**
@@ -396,8 +392,7 @@ export class AdmissionTables {
     if (this.isExact || !this.state.isStoredOnly(lease)) return this.#factsOfLease(lease).exists;
 
     for (const index of this.#putsByPresumedLease.get(lease) ?? []) {
-      const { outcome } = outcomeOf(this.#marks.of(index));
-      if (outcome === "applied") this.#marks.set(index, "admitted");
+      if (this.#marks.of(index) === "applied") this.#marks.set(index, "admitted");
     }
     this.#putsByPresumedLease.delete(lease);
     return undefined;

@@ -1,7 +1,7 @@
 /**
  * Decides which requests of a log the server has admitted, without knowing any key. A request is
- * admitted if no permission check and no alarm has rejected it. This is the first step in finding
- * the outcomes that `walnut log` and `walnut history` show (`infer-outcomes.ts`).
+ * admitted if no permission check and no alarm has rejected it. This is the first step of the
+ * inference (`infer-outcomes.ts`).
  *
  * Most rejections depend only on four small tables: users and roles, alarms, leases, and members.
  * This file follows a log with such tables (`admission-tables.ts`), and gives each entry a mark,
@@ -13,23 +13,17 @@
  * have changed them, the marks before it are withdrawn, and become `unknown`. The same happens if
  * the log ends before the database's index.
  */
-import { EntryParts, RequestField } from "../../../base/proto/entry-parts.ts";
-import { EntryType, type Entry } from "../../../base/proto/raft.ts";
-import type { EntryFields } from "../../../storage/wal/format/entry-fields.ts";
+import { RequestField } from "../../../base/proto/entry-parts.ts";
+import { EntryType } from "../../../base/proto/raft.ts";
+import type { LogEntry } from "../entries/log-entry.ts";
 import { RequestTimes, type TimeSource } from "../times/request-times.ts";
 import { AdmissionTables, isAuthKind } from "./admission-tables.ts";
 import type { KnownState } from "./known-state.ts";
 import { Marks, type Mark } from "./marks.ts";
 
-/** The caller passes in the records in the order of the log. */
+/** The caller passes in the entries in the order of the log. */
 export class Admission {
   readonly marks: Marks = new Marks();
-  /** The fields of the last entry that was followed. The object is reused for every entry. */
-  readonly parts: EntryParts = new EntryParts();
-  /** The index of the last entry that was followed. */
-  lastIndex = 0;
-  /** Whether there was an entry for which no state was available. */
-  lacksState = false;
   /** Whether a mark is unknown because the log had not shown yet whether etcd or Walnut wrote it. */
   lacksSender = false;
 
@@ -51,11 +45,8 @@ export class Admission {
    * `clock` for Walnut, `counter` for etcd, or `unknown`. Its times are not used here.
    */
   readonly #senders = new RequestTimes(0);
-  #commitIndex = 0;
-  /** The first entry of each term. It tells a repeated entry from an entry of a new leader. */
-  #termStarts: { readonly index: number; readonly term: number }[] = [];
-  /** Whether all entries so far have only added the initial members. */
-  #isBootstrapping = true;
+  /** The index of the last entry that was followed. */
+  #lastIndex = 0;
 
   /**
    * @param states the available states, oldest first
@@ -75,11 +66,6 @@ export class Admission {
     return this.#senders.sources();
   }
 
-  /** Whether the tables are only presumed, so that later entries can still withdraw marks. */
-  get isPresuming(): boolean {
-    return this.#tables?.isExact === false;
-  }
-
   /**
    * Returns the last entry up to which a replay from a state shows what really happened. etcd may
    * have applied the entry after it, although Walnut's applier rejects that entry.
@@ -88,51 +74,26 @@ export class Admission {
     return (this.#divergences.get(stateIndex) ?? 0) - 1;
   }
 
-  onCommit(index: number): void {
-    this.#commitIndex = Math.max(this.#commitIndex, Math.min(index, this.lastIndex));
-  }
-
-  /**
-   * Recognizes a log that a restore has made. Its first entries only add the members, and the
-   * snapshot right after them brings other tables than those of a new cluster.
-   */
-  onSnapshot(index: number): void {
-    const isRestore = this.#isBootstrapping && index > 0 && index === this.lastIndex;
-    if (!isRestore) return;
-    this.#noteDivergence(index);
+  /** After the first entries of a restored log, the tables are not those of a new cluster. */
+  onRestore(): void {
+    this.#noteDivergence(this.#lastIndex);
     this.#dropTables();
   }
 
-  onRestore(): void {
-    this.onSnapshot(this.lastIndex);
-  }
+  /** Marks the next entry. A follower of a log can also get an entry that replaces an earlier one. */
+  follow(entry: LogEntry): Mark {
+    const { index, term } = entry;
 
-  follow({ type, term, index, data }: Entry): Mark {
-    this.onEntry({ type, term, index, dataStart: 0, dataEnd: data.length } as EntryFields, data);
-    return this.marks.of(index);
-  }
-
-  /** Marks an entry. Returns false, and does nothing, if the entry was followed before. */
-  onEntry(entry: EntryFields, bytes: Uint8Array): boolean {
-    const { index, term, type } = entry;
-
-    // 1. Check how the entry continues the log.
-    if (index <= this.lastIndex) {
-      if (this.#isRepeated(index, term)) return false;
-      this.#rewindTo(index);
-    } else if (index > this.lastIndex + 1 && this.lastIndex > 0) {
-      // The missing entries may have changed the tables.
-      this.#dropTables();
-    }
-    if (this.#termStarts.at(-1)?.term !== term) this.#termStarts.push({ index, term });
-    // The entries that add the initial members are configuration changes in term 1.
-    if (type === EntryType.normal || term > 1) this.#isBootstrapping = false;
-    this.lastIndex = index;
+    // 1. Missing or replaced entries may have changed the tables.
+    const isAfterGap = index > this.#lastIndex + 1;
+    if (isAfterGap || index <= (this.#tables?.lastChangeIndex ?? 0)) this.#dropTables();
+    this.#lastIndex = index;
 
     // 2. Mark the entry.
     if (this.#tables === undefined) this.#takeNextState(index);
     const tables = this.#tables;
-    this.marks.set(index, this.#markOf(entry, bytes, tables));
+    const mark = this.#markOf(entry, tables);
+    this.marks.set(index, mark);
 
     // 3. At the database's own last entry, the presumed tables become exact. `stateTerm` is 0 if
     //    the database does not store a term. If the terms differ, the database has applied a
@@ -141,25 +102,12 @@ export class Admission {
       const stateTerm = tables.state.term;
       if (stateTerm === 0 || stateTerm === term) tables.confirm(index);
     }
-    return true;
+    return mark;
   }
 
   /** Withdraws the marks that are still only presumed. Call it at the end of the log. */
   end(): void {
-    if (this.isPresuming) this.#dropTables();
-  }
-
-  /** Whether an entry at an index that was already followed is the same entry again. */
-  #isRepeated(index: number, term: number): boolean {
-    if (index <= this.#commitIndex) return true;
-    return this.#termStarts.findLast((start) => start.index <= index)?.term === term;
-  }
-
-  /** Forgets the entries from `index` on, which a new leader has replaced. */
-  #rewindTo(index: number): void {
-    this.#termStarts = this.#termStarts.filter((start) => start.index < index);
-    const haveChangedTables = index <= (this.#tables?.lastChangeIndex ?? 0);
-    if (haveChangedTables) this.#dropTables();
+    if (this.#tables?.isExact === false) this.#dropTables();
   }
 
   /** Notes that a replay from any earlier state may go wrong at this entry. */
@@ -171,7 +119,7 @@ export class Admission {
 
   /** Gives up tables that can no longer be trusted. The next entry takes the next state. */
   #dropTables(): void {
-    this.#tables?.withdrawMarks(this.lastIndex + 1);
+    this.#tables?.withdrawMarks(this.#lastIndex + 1);
     this.#tables = undefined;
   }
 
@@ -179,7 +127,6 @@ export class Admission {
   #takeNextState(index: number): void {
     const position = this.#states.findIndex((state) => state.index >= index - 1);
     if (position < 0) {
-      this.lacksState = true;
       this.#states = [];
       return;
     }
@@ -187,19 +134,10 @@ export class Admission {
     this.#states = this.#states.slice(position + 1);
   }
 
-  #markOf(
-    { type, index, dataStart, dataEnd }: EntryFields,
-    bytes: Uint8Array,
-    tables: AdmissionTables | undefined,
-  ): Mark {
-    const { parts } = this;
-    if (type !== EntryType.normal) {
-      parts.kind = RequestField.none;
-      if (tables === undefined) return "unknown";
-      return tables.followConfChange(index, bytes.subarray(dataStart, dataEnd));
-    }
-    if (!parts.read(bytes, dataStart, dataEnd)) return "unknown";
-    this.#senders.read(parts, bytes);
+  #markOf({ type, index, data, parts }: LogEntry, tables: AdmissionTables | undefined): Mark {
+    if (type !== EntryType.normal) return tables?.followConfChange(index, data) ?? "unknown";
+    if (parts === undefined) return data.length === 0 ? "unconditional" : "unknown";
+    this.#senders.read(parts, data);
 
     const { kind } = parts;
     const isAuth = isAuthKind(kind);
@@ -215,7 +153,7 @@ export class Admission {
     if (tables === undefined) return kind === RequestField.alarm ? "unconditional" : "unknown";
 
     tables.mayBeEtcd = mayBeEtcd;
-    const verdict = tables.followRequest(index, kind, bytes.subarray(dataStart, dataEnd));
+    const verdict = tables.followRequest(index, kind, data);
     // The verdict `diverges` says that the tables may differ from what the server really did.
     if (verdict !== "diverges") return verdict;
 

@@ -41,7 +41,15 @@ const KEYS_MAX = 250_000;
 /** The passes over this many entries take several seconds. */
 const QUICK_ENTRIES_MAX = 50_000;
 
+/**
+ * The first entries of a stretch often stay open, so the passes begin this far before the wanted
+ * ones.
+ */
+const LEAD_ENTRIES = 10_000;
+
 export interface InferOptions {
+  /** The first entry whose outcome is wanted. */
+  readonly fromIndex: number;
   /** The path of a scratch file. The caller removes it, and its `liveCopyOf`. */
   readonly scratch: string;
   /** Whether a long log gets only its admissions inferred, which takes one pass. */
@@ -86,6 +94,8 @@ class Inference implements InferredOutcomes {
   readonly #options: InferOptions;
   readonly #stretches: Stretch[] = [];
   #admission = new Admission([]);
+  /** The entries after this one were appended later, and are only checked for their admission. */
+  #surveyedIndex = 0;
 
   constructor(dependencies: ReplayDependencies, source: LogSource, options: InferOptions) {
     this.#dependencies = dependencies;
@@ -125,7 +135,7 @@ class Inference implements InferredOutcomes {
     const request = requestOf(entry);
     const stretch = this.#stretches.find((each) => each.has(index));
     const mark =
-      stretch === undefined ? this.#admission.follow(entry) : this.#admission.marks.of(index);
+      index > this.#surveyedIndex ? this.#admission.follow(entry) : this.#admission.marks.of(index);
     return stretch?.outcomeOf(index, request, mark) ?? outcomeOfMark(mark, pathsOf(request));
   }
 
@@ -182,7 +192,10 @@ class Inference implements InferredOutcomes {
       const { index, term, isCommitted } = entry;
       if (!isCommitted && index > appliedIndex) return;
       this.#admission.follow(entry);
-      if (--entriesLeft < 0) return;
+      this.#surveyedIndex = index;
+      if (index < this.#options.fromIndex - LEAD_ENTRIES) return;
+      entriesLeft--;
+      if (entriesLeft < 0) return;
       if (stretches.at(-1)?.lastIndex !== index - 1) {
         keysLeft -= stretches.at(-1)?.keyCount ?? 0;
         stretches.push(new Stretch(index, keysLeft));
@@ -218,7 +231,7 @@ class Inference implements InferredOutcomes {
     const { marks } = this.#admission;
     let nextIndex = stretch.firstIndex;
     stretch.beginPass();
-    await this.#readLog({ toIndex: stretch.lastIndex }, (entry) => {
+    await this.#readLog({ fromIndex: nextIndex, toIndex: stretch.lastIndex }, (entry) => {
       if (entry.index !== nextIndex) return;
       nextIndex++;
       stretch.follow(requestOf(entry), marks.of(entry.index), recordOf(entry));

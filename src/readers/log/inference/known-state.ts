@@ -1,8 +1,7 @@
 /**
  * Holds the small tables that decide whether a server admits a request: users and roles, alarms,
  * leases, and members. They are copied from a database into memory, or are empty as in a new
- * cluster. `admission-tables.ts` then applies the requests of a log to them, so that `walnut log`
- * and `walnut history` can show which requests were rejected.
+ * cluster. `admission-tables.ts` then applies the requests of a log to them.
  */
 import { MemoryTable } from "../../../base/collections/memory-table.ts";
 import { silentLog } from "../../../base/platform/log.ts";

@@ -14,7 +14,7 @@ import type { ReadTransaction } from "../../storage/bolt/transaction.ts";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/database-file.ts";
 import { loadAppliedIndex } from "../../storage/data-directory/progress.ts";
 import { readCompactionMarks } from "../../storage/mvcc/compaction/compaction-marks.ts";
-import { isTombstoneKey, mainOf, revisionBytes } from "../../storage/mvcc/revisions/revision.ts";
+import { isTombstoneKey, mainOf } from "../../storage/mvcc/revisions/revision.ts";
 import type { DbSource } from "../../readers/log/log-source.ts";
 import type { StoredVersions } from "./join-versions.ts";
 import { storedDeletion, storedPut, type StoredVersion } from "./key-version.ts";
@@ -52,31 +52,6 @@ export async function readDbVersions(
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     return { why: describeError(error) };
-  }
-}
-
-/**
- * Returns the first key that a revision has changed. Returns undefined if the database does not
- * have the revision, or cannot be read.
- */
-export async function keyAtRevision(
-  dependencies: DbDependencies,
-  source: DbSource,
-  revision: number,
-): Promise<Uint8Array | undefined> {
-  if (!(await hasDatabase(dependencies, source))) return undefined;
-  try {
-    return await withRead(dependencies, source, (read) => {
-      let key: Uint8Array | undefined;
-      read.bucket(KEY_BUCKET)?.forEach(revisionBytes(revision, 0), undefined, (rowKey, value) => {
-        if (mainOf(rowKey) === revision) key = decodeKeyValue(value.slice()).key;
-        return false;
-      });
-      return key;
-    });
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    return undefined;
   }
 }
 

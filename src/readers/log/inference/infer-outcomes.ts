@@ -18,13 +18,14 @@
  * is its first entry, and 0 stands for everything before it.
  */
 import { CodedError, describeError } from "../../../base/errors.ts";
+import { RequestField } from "../../../base/proto/entry-parts.ts";
 import { kibibytes } from "../../../base/units.ts";
 import { type BaseFile, liveCopyOf, readOrCopy } from "../../../recovery/replay/base-files.ts";
 import type { ReplayDependencies } from "../../../recovery/replay/replay.ts";
 import { tableOf, withDatabaseFile } from "../../../storage/data-directory/database-file.ts";
 import { visitRows } from "../../../storage/data-directory/database-rows.ts";
 import { readFinalEntries } from "../entries/final-entries.ts";
-import type { KnownOutcome } from "../entries/known-outcome.ts";
+import { type KnownOutcome, OPEN_OUTCOME } from "../entries/known-outcome.ts";
 import type { EntryRange, LogEntry } from "../entries/log-entry.ts";
 import type { LogSource } from "../log-source.ts";
 import { Admission } from "./admission.ts";
@@ -46,6 +47,8 @@ const QUICK_ENTRIES_MAX = 50_000;
  * ones.
  */
 const LEAD_ENTRIES = 10_000;
+
+const APPLIED_PUT: KnownOutcome = { ...OPEN_OUTCOME, verdict: "applied", hasChanges: true };
 
 export interface InferOptions {
   /** The first entry whose outcome is wanted. */
@@ -132,10 +135,14 @@ class Inference implements InferredOutcomes {
 
   outcomeOf(entry: LogEntry): KnownOutcome {
     const { index } = entry;
-    const request = requestOf(entry);
     const stretch = this.#stretches.find((each) => each.has(index));
     const mark =
       index > this.#surveyedIndex ? this.#admission.follow(entry) : this.#admission.marks.of(index);
+    // A long log has millions of these, and decoding them would tell nothing more.
+    const isAppliedPut = mark === "applied" && entry.parts?.kind === RequestField.put;
+    if (stretch === undefined && isAppliedPut) return APPLIED_PUT;
+
+    const request = requestOf(entry);
     return stretch?.outcomeOf(index, request, mark) ?? outcomeOfMark(mark, pathsOf(request));
   }
 

@@ -11,6 +11,8 @@ import { decodeTxn } from "../../../../base/proto/fast/txn.ts";
 import type { InternalRaftRequest } from "../../../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { decodeRaftRequest } from "../../../../base/proto/raft-request.ts";
 import { isPut, pathOf, type Write } from "../../../../base/proto/txn-walk.ts";
+import { mebibytes } from "../../../../base/units.ts";
+import { releaseMemory } from "../../../../readers/database/buffer-collector.ts";
 import type { EntryReceiver, Gap, LogEntry } from "../../../../readers/log/entries/log-entry.ts";
 import type { ReadPosition, ScannedDamage } from "../../../../storage/wal/follow/log-reader.ts";
 import type { DamageView } from "../views.ts";
@@ -28,6 +30,13 @@ import { TimeAccuracy } from "./time-accuracy.ts";
  * the time at which the files were copied.
  */
 const AXIS_DELAY_MS_MAX = 5_000;
+
+/**
+ * The entries of a chunk live long enough to reach the old generation of the heap, which V8 lets
+ * grow far beyond what is in use. So all garbage is collected whenever this much of the log is
+ * read.
+ */
+const LOG_BYTES_PER_COLLECTION = mebibytes(24);
 
 /** The kinds of requests that change keys, or that say which keys a lease can have. */
 const DECODED_KINDS: ReadonlySet<number> = new Set([
@@ -71,6 +80,7 @@ export class ChangeReceiver implements EntryReceiver {
   readonly #leasePrefixes = new Map<bigint, Uint8Array | undefined>();
   /** The time at which the chart shows the last change. No later change is shown before it. */
   #lastAxisTime = 0;
+  #nextCollectionBytes = LOG_BYTES_PER_COLLECTION;
 
   constructor(tables: ChangeTables, facts: LogFacts, slices: SlicedRead) {
     this.#tables = tables;
@@ -104,6 +114,10 @@ export class ChangeReceiver implements EntryReceiver {
   }
 
   async onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
+    if (bytesRead >= this.#nextCollectionBytes) {
+      this.#nextCollectionBytes = bytesRead + LOG_BYTES_PER_COLLECTION;
+      releaseMemory();
+    }
     await this.#slices.pause("Reading the log", bytesRead, bytesTotal);
     return true;
   }

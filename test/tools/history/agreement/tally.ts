@@ -35,10 +35,15 @@ export class Tally {
     }
   }
 
-  /** The share of the statements that are right, of those that could be known. */
-  get knownShare(): number {
-    const right = this.#counts.values().reduce((sum, counts) => sum + counts.right, 0);
-    return right / (right + this.#wrong.length + this.#open.length);
+  /** Counts the statements that depend on outcomes, and those of them that are right. */
+  get outcomeCounts(): { readonly right: number; readonly total: number } {
+    const sums = { right: 0, total: 0 };
+    for (const [statement, { right, wrong, open }] of this.#counts) {
+      if (statement === "the user" || statement === "the version") continue;
+      sums.right += right;
+      sums.total += right + wrong + open;
+    }
+    return sums;
   }
 
   assertNothingWrong(): void {

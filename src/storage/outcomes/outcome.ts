@@ -34,7 +34,7 @@ export interface Outcome {
   readonly foundCounts: readonly number[];
   /**
    * The keys that deletions with a `range_end` and revocations deleted, in order. The request
-   * itself does not name them. It is undefined if they were too many to be kept.
+   * itself does not name them. It is undefined if the record had no room for them.
    */
   readonly deletedKeys: readonly Uint8Array[] | undefined;
   /** Whether the entry changed a key, and so made a revision. */

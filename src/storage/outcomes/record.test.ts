@@ -14,7 +14,7 @@ import { BLOCK_ENTRIES_MAX } from "./format.ts";
 import type { Outcome } from "./outcome.ts";
 import { OutcomeReader } from "./reader.ts";
 import { believedOutcomes } from "./test-support/read-all.ts";
-import { OutcomeWriter, WRITE_DELAY_MS } from "./writer.ts";
+import { KEY_ALLOWANCE_BYTES_MAX, OutcomeWriter, WRITE_DELAY_MS } from "./writer.ts";
 
 const PATHS = { outcomesDir: "/member/outcomes", walDir: "/member/wal" };
 
@@ -191,6 +191,28 @@ test("a put takes one byte, however rarely puts come", async () => {
   assert.equal(recording.disk.readAll(recordPathOf(PATHS.outcomesDir, 7)).length, 36 + 100);
 });
 
+test("deleted keys are left out while they exceed their allowance, and their counts are kept", async () => {
+  const recording = new Recording();
+  const key = new Uint8Array(1_023);
+  const revocation = { foundCounts: [1], deletedKeys: [key], hasChanges: true };
+  const fittingCount = KEY_ALLOWANCE_BYTES_MAX / 1_024;
+  for (let i = 0; i < fittingCount + 10; i++) recording.apply(revocation, "x");
+  recording.apply(PUT, "x".repeat(256 * 1_024));
+  recording.apply(revocation, "x");
+  recording.apply(revocation, "x");
+  await recording.written();
+
+  const outcomes = [...(await recording.believed()).values()];
+  assert.deepEqual(
+    outcomes.map(({ deletedKeys }) => deletedKeys?.length),
+    [...Array(fittingCount).fill(1), ...Array(10).fill(undefined), 0, 1, undefined],
+  );
+  assert.deepEqual(outcomes.at(-1), {
+    ...recording.truth.get(recording.nextIndex - 1),
+    deletedKeys: undefined,
+  });
+});
+
 test("the outcomes of a segment need no earlier segment, and are purged with it", async () => {
   const recording = new Recording();
   recording.applyPuts(3);
@@ -291,7 +313,7 @@ test("a disk that hangs gets one call, takes bounded memory, and does not hold u
   const hang = Promise.withResolvers<boolean>();
   const makeFolder = t.mock.method(recording.disk, "makeFolder", () => hang.promise);
   const open = t.mock.method(recording.disk, "open");
-  const large = { foundCounts: [1], deletedKeys: [new Uint8Array(2_000)], hasChanges: true };
+  const large = { foundCounts: Array<number>(2_000).fill(1), hasChanges: true };
   for (let i = 0; i < QUEUE_BYTES_MAX / 1_000; i++) recording.apply(large);
   await recording.written();
   assert.equal(recording.log.lines.length, 1);
@@ -313,7 +335,7 @@ test("after a long hang, the record has the outcomes that were kept, and the new
   await recording.disk.makeFolder(PATHS.outcomesDir);
   const hang = Promise.withResolvers<boolean>();
   t.mock.method(recording.disk, "makeFolder", () => hang.promise);
-  const large = { foundCounts: [1], deletedKeys: [new Uint8Array(2_000)], hasChanges: true };
+  const large = { foundCounts: Array<number>(2_000).fill(1), hasChanges: true };
   for (let i = 0; i < QUEUE_BYTES_MAX / 1_000; i++) recording.apply(large);
   hang.resolve(true);
   await recording.written();

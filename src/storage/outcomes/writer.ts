@@ -11,7 +11,7 @@
  */
 import type { Timer } from "../../base/platform/clock.ts";
 import type { Entry } from "../../base/proto/raft.ts";
-import { mebibytes } from "../../base/units.ts";
+import { kibibytes, mebibytes } from "../../base/units.ts";
 import type { WalWriter } from "../wal/writer.ts";
 import { FileWriter, type FileWriterDependencies, type RecordPaths } from "./file-writer.ts";
 import { BlockEncoder } from "./format.ts";
@@ -25,6 +25,12 @@ import type { Outcome } from "./outcome.ts";
 export const WRITE_DELAY_MS = 100;
 /** A file ends with the block that takes it past this size, because a reader reads it whole. */
 const FILE_BYTES_MAX = mebibytes(1);
+/**
+ * Deleted keys are recorded only within an allowance, since they would make the record a seventh of
+ * the log where most keys end with their leases. The entries replenish the allowance at this rate.
+ */
+const KEY_BYTES_PER_ENTRY_BYTE = 1 / 256;
+export const KEY_ALLOWANCE_BYTES_MAX: number = kibibytes(256);
 
 export interface OutcomeWriterDependencies extends FileWriterDependencies {
   readonly wal: Pick<WalWriter, "beginsSegment">;
@@ -44,6 +50,7 @@ export class OutcomeWriter {
   #nextIndex = 0;
   #revision = 0;
   #hasUnwrittenOutcomes = false;
+  #keyAllowanceBytes = KEY_ALLOWANCE_BYTES_MAX;
 
   constructor(dependencies: OutcomeWriterDependencies, paths: RecordPaths) {
     this.#timer = dependencies.clock.every(WRITE_DELAY_MS, () => this.flush());
@@ -72,7 +79,7 @@ export class OutcomeWriter {
       block = this.#beginBlock(block, index, revisionBefore);
     }
 
-    block.add(entry, outcome);
+    block.add(entry, this.#withinAllowance(entry, outcome));
     this.#nextIndex = index + 1;
     this.#revision = outcome.revision;
     this.#hasUnwrittenOutcomes = true;
@@ -105,6 +112,21 @@ export class OutcomeWriter {
     return this.#files.close();
   }
 
+  /** Charges an outcome's deleted keys to the allowance, or returns the outcome without them. */
+  #withinAllowance({ data }: Entry, outcome: Outcome): Outcome {
+    const earnedBytes = data.length * KEY_BYTES_PER_ENTRY_BYTE;
+    const allowance = Math.min(this.#keyAllowanceBytes + earnedBytes, KEY_ALLOWANCE_BYTES_MAX);
+    const keyBytes = outcome.deletedKeys?.reduce(addKeyBytes, 0) ?? 0;
+    if (keyBytes <= allowance) {
+      this.#keyAllowanceBytes = allowance - keyBytes;
+      return outcome;
+    }
+
+    this.#keyAllowanceBytes = allowance;
+    const { rejection, branches, foundCounts, hasChanges, revision } = outcome;
+    return { rejection, branches, foundCounts, deletedKeys: undefined, hasChanges, revision };
+  }
+
   #beginFile(index: number, revisionBefore: number): BlockEncoder {
     this.flush();
     this.#fileIndex = index;
@@ -120,4 +142,9 @@ export class OutcomeWriter {
     this.#block = new BlockEncoder(index, revisionBefore);
     return this.#block;
   }
+}
+
+/** A key is recorded with its length, which usually takes one byte. */
+function addKeyBytes(totalBytes: number, key: Uint8Array): number {
+  return totalBytes + 1 + key.length;
 }

@@ -32,11 +32,6 @@ export function intersection(prefixRange: KeyRange, keys: TextKeyRange): TextKey
   return hasKeys ? { key, end } : undefined;
 }
 
-export function containsKey({ key: start, end }: TextKeyRange, key: string): boolean {
-  if (end === undefined) return key === start;
-  return start <= key && isBefore(key, end);
-}
-
 /** Whether some key of the range begins with the prefix. */
 export function overlapsPrefix({ key: start, end }: TextKeyRange, prefix: string): boolean {
   if (end === undefined) return start.startsWith(prefix);

@@ -44,7 +44,8 @@ test("Walnut's own commands have their flags, values and files, too", () => {
   assert.deepEqual(offered("export --format ").texts, ["jsonl", "yaml", "yaml-map", "json-map"]);
   assert.deepEqual(offered("recover -o "), { texts: [], files: true });
   assert.deepEqual(offered("log "), { texts: [], files: true });
-  assert.deepEqual(offered("log --key "), { texts: [], files: false });
+  assert.deepEqual(offered("log --only-key "), { texts: [], files: false });
+  assert.deepEqual(offered("log --cert c.pem --key "), { texts: [], files: true });
 });
 
 test("values are offered where there are few, files where a file is expected", () => {

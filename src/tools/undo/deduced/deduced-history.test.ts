@@ -139,3 +139,23 @@ test("the put of a transaction that failed for a read at a future revision is no
     );
   });
 });
+
+for (const hasRecord of [false, true]) {
+  test(`a range reaches the requests that db lacks, ${hasRecord ? "with" : "without"} the record`, async () => {
+    const f = await UndoFixture.start();
+    f.hasRecord = hasRecord;
+    await f.purge();
+    for (const key of ["a", "b"]) await f.put(key, "old");
+    await f.delete("a");
+    const { index } = f;
+    await f.put("other", "");
+    await f.compact();
+    await f.freezeDatabase();
+    await f.delete("b");
+    assert.deepEqual(await f.oldValues({ points: { from: { index }, to: "end" } }), {
+      a: "old",
+      b: "old",
+      other: "missing",
+    });
+  });
+}

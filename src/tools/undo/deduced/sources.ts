@@ -81,13 +81,15 @@ function logSourceOf(
   databases: readonly BaseFile[],
 ): LogSource {
   const newest = databases.at(-1);
+  // This database shows which entries are committed at least. The log usually goes on beyond it.
+  const appliedIndex = lastAppliedIndex(databases);
+  const applied = databases.find(({ consistentIndex }) => consistentIndex === appliedIndex);
   return {
     walDir,
     snapDir,
     outcomesDir: layoutOfMember(parentPath(snapDir)).outcomesDir,
-    db: NO_DATABASE,
+    db: applied?.path ?? NO_DATABASE,
     ...(newest === undefined ? {} : { membersDb: newest.path }),
-    committedTo: () => lastAppliedIndex(databases),
   };
 }
 

@@ -37,6 +37,7 @@ const DB = `${DATA_DIR}/member/snap/db`;
 const COPY = { walDir: "/data/copy/wal", snapDir: "/data/copy/snap" };
 const RECORD = `${DATA_DIR}/member/outcomes`;
 const COPIED_RECORD = "/data/copy/outcomes";
+const FROZEN_DB = "/data/frozen.db";
 export const BACKUP = "/data/backup.db";
 
 /** The texts that the API gives to the member's errors. */
@@ -73,6 +74,7 @@ export class UndoFixture {
   readonly #running: RunningMember;
   /** Segments that begin before this entry count as purged. */
   #firstKept = 0;
+  #isDatabaseFrozen = false;
   /** Whether `undo` gets the record of outcomes. Without it, the directory is like one of etcd. */
   hasRecord = false;
 
@@ -184,6 +186,12 @@ export class UndoFixture {
     await this.#copyDatabase(BACKUP);
   }
 
+  /** From now on only the log gets the writes, as if the member were killed before a commit. */
+  async freezeDatabase(): Promise<void> {
+    await this.#copyDatabase(FROZEN_DB);
+    this.#isDatabaseFrozen = true;
+  }
+
   content(): ReturnType<typeof contentOf> {
     return contentOf(this.member);
   }
@@ -290,7 +298,8 @@ export class UndoFixture {
     for (const folder of ["/data/copy", COPY.walDir, COPY.snapDir, COPIED_RECORD]) {
       await disk.makeFolder(folder);
     }
-    await this.#copyDatabase(`${COPY.snapDir}/db`);
+    if (this.#isDatabaseFrozen) disk.writeAll(`${COPY.snapDir}/db`, disk.readAll(FROZEN_DB));
+    else await this.#copyDatabase(`${COPY.snapDir}/db`);
     for (const { name, index } of await listSegments(disk, WAL)) {
       if (index >= this.#firstKept) {
         disk.writeAll(`${COPY.walDir}/${name}`, disk.readAll(`${WAL}/${name}`));

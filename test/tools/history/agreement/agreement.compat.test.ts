@@ -16,13 +16,19 @@ import { checkTools } from "./statements.ts";
 
 const FLAGS = ["--heartbeat-interval=10", "--election-timeout=100", ...CHEAP_PASSWORDS];
 
-/** The statements of all tools and seeds about the writes of Kubernetes. */
+/**
+ * Nothing may be wrong on any seed, but the known share is measured on this one. In so short a log,
+ * it depends on where the failed transactions fall, since they end the runs of hints.
+ */
+const MEASURED_SEED = 1;
+
+/** The statements of all tools about the writes of Kubernetes, on that seed. */
 const kubernetes = { right: 0, total: 0 };
 
-// How much can be inferred varies from seed to seed, so the first seed is fixed.
-const firstSeed = chooseSeed(process.env["WALNUT_SEED"] ?? "1");
-for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
-  for (const shape of SHAPES) {
+const firstSeed = chooseSeed(process.env["WALNUT_SEED"]);
+const chosenSeeds = Array.from({ length: directoryCount(1) }, (_, offset) => firstSeed + offset);
+for (const seed of new Set([...chosenSeeds, MEASURED_SEED])) {
+  for (const shape of chosenSeeds.includes(seed) ? SHAPES : (["kubernetes"] as const)) {
     const title = `the tools agree with etcd on ${shape} writes, WALNUT_SEED=${seed}`;
     test(title, { skip: skipReason() }, async (t) => {
       const servers = TestServers.for(t);
@@ -52,7 +58,7 @@ for (let seed = firstSeed; seed < firstSeed + directoryCount(1); seed++) {
         { ...run, truths, runner, source: [dataDir] },
         (tally) => {
           tally.assertNothingWrong();
-          if (shape !== "kubernetes") return;
+          if (shape !== "kubernetes" || seed !== MEASURED_SEED) return;
           kubernetes.right += tally.outcomeCounts.right;
           kubernetes.total += tally.outcomeCounts.total;
         },

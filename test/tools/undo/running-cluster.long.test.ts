@@ -8,7 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../src/base/test-support/until.ts";
 import { Etcd } from "../../../src/client/exports.ts";
 import { Walnut } from "../../../src/embedding/exports.ts";
+import { walnut } from "../../support/binaries.ts";
 import { runWalnut } from "../../support/recovered.ts";
+import { type Output, run } from "../../support/tools.ts";
 
 const ROOT = "--user=root:top";
 
@@ -90,6 +92,31 @@ test("root undoes a user's requests by their time, behind a compaction and after
   );
   assert.match(written, /^1 key restored/m);
   assert.deepEqual([await root.get("app/color"), await root.get("app/size")], ["green", "4"]);
+});
+
+test("root downloads the log only for a revision that is compacted", async (t) => {
+  const { url, walDir, client } = await startMember(t);
+  await client.put("app/color", "green");
+  const { revision } = await client.put("app/color", "red");
+  const last = await client.put("other", "");
+  await enableAuth(url);
+  const undo = ["undo", url, `--revision=${revision}`, ROOT];
+  // Only a plan from the log can name the entry.
+  assert.match(await must(...undo), /green.*\n\nrevision 3: /);
+
+  await must("compact", String(last.revision), "--physical", `--endpoints=${url}`, ROOT);
+  assert.match(await must(...undo), /green.*\n\nentry \d+ \(revision 3\): /);
+
+  const [command, ...words] = walnut().command;
+  const withoutSpace = (...args: string[]): Promise<Output> =>
+    run(command!, [...words, ...args], { env: { TMPDIR: join(walDir, "missing") } });
+  const compacted = await withoutSpace(...undo);
+  assert.match(compacted.stderr, /has compacted revision 2.*log was not read.*missing/s);
+
+  await using root = new Etcd(url, { user: "root", password: "top" });
+  const recent = await root.put("app/color", "blue");
+  await withoutSpace("undo", `--endpoints=${url}`, `--revision=${recent.revision}`, ROOT);
+  assert.equal(await root.get("app/color"), "red");
 });
 
 test("a user without the role root still undoes a revision of its own keys", async (t) => {

@@ -2,10 +2,12 @@
  * Makes the plan of `walnut undo` from a running cluster, and carries it out. The source is the
  * first of these that the cluster gives this caller, and that can answer:
  *
- * 1. A member's log, with a snapshot of its `db`. This is the same as reading its data directory.
- * 2. The history of the keys, which etcd serves too, and to any user who may read them
- *    (`../server/server-plan.ts`). It knows only revisions, up to the last compaction.
- * 3. A snapshot. It reaches no further, but has each change, and the order of Kubernetes' objects.
+ * 1. The history of the keys, which etcd serves too, and to any user who may read them
+ *    (`../server/server-plan.ts`). It knows only revisions, back to the last compaction. It comes
+ *    first, because only the wanted keys are read.
+ * 2. A member's log, with a snapshot of its `db`. This is the same as reading its data directory.
+ * 3. A snapshot. It reaches no further than the history of the keys, but has each change, and the
+ *    order of Kubernetes' objects.
  *
  * All copies are temporary files without a name.
  */
@@ -24,7 +26,7 @@ import type { RemoteLog } from "../../../readers/remote/remote-log.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
 import { objectKeyOf } from "../../../readers/kubernetes/object-keys.ts";
 import type { UndoPlan } from "../plan.ts";
-import { visitServerPlan } from "../server/server-plan.ts";
+import { isBehindCompaction, visitServerPlan } from "../server/server-plan.ts";
 import type { NodePlatform } from "../../../cli/command/command.ts";
 import { type Clients, clientsOf } from "../../../cli/connection/client-flags.ts";
 import { withBar } from "../../../cli/print/progress.ts";
@@ -68,13 +70,14 @@ export async function undoFromCluster(
 
     let log: RemoteLog;
     try {
-      log = await fetchLog(cluster);
+      log = await openRunningLog(platform, url, clients, { keepsCopies: true });
     } catch (error) {
-      const isUnavailable = isLogWithheld(error) || isTemporaryFileError(error);
-      if (!isUnavailable || needsLog(flags)) throw error;
+      if (!isLogWithheld(error) || needsLog(flags)) throw error;
       return await undoWithoutLog(cluster, error);
     }
-    return await usingLog(log, () => undoFromLog(cluster, log));
+    // The log is closed first, because its copies take the space that a snapshot needs.
+    const result = await usingLog(log, () => undoWithLog(cluster, log));
+    return typeof result === "boolean" ? result : await undoWithoutLog(cluster, result);
   } finally {
     clients.close();
   }
@@ -98,16 +101,29 @@ async function maybeOpenWriter(
   return writer;
 }
 
-/** Fetches everything in advance, so that no plan is made from a log that has broken off. */
-async function fetchLog({ platform, url, clients }: Connected): Promise<RemoteLog> {
-  const log = await openRunningLog(platform, url, clients, { keepsCopies: true });
-  try {
-    await withBar("Fetching", (show) => log.disk.fetchAll(show));
-    return log;
-  } catch (error) {
-    await log.close();
-    throw error;
+/** Returns the error of the temporary directory, if the undo has to do without a copy of the log. */
+async function undoWithLog(
+  cluster: Connected,
+  log: RemoteLog,
+): Promise<boolean | DiskError | ViewError> {
+  const { flags } = cluster;
+  // Without a quorum, the keys cannot be read, but the log can.
+  if (log.isCurrent && !needsLog(flags) && !needsEachChange(flags)) {
+    try {
+      return await undoFromHistory(cluster, await jobWithoutLog(cluster), true);
+    } catch (error) {
+      if (!isBehindCompaction(error)) throw error;
+    }
   }
+
+  try {
+    // Everything is fetched in advance, so that no plan is made from a log that has broken off.
+    await withBar("Fetching", (show) => log.disk.fetchAll(show));
+  } catch (error) {
+    if (!isTemporaryFileError(error) || needsLog(flags)) throw error;
+    return error;
+  }
+  return undoFromLog(cluster, log);
 }
 
 async function undoFromLog(cluster: Connected, log: RemoteLog): Promise<boolean> {
@@ -130,10 +146,7 @@ async function undoFromLog(cluster: Connected, log: RemoteLog): Promise<boolean>
 /** @param reason why the log is not read */
 async function undoWithoutLog(cluster: Connected, reason: CodedError<string>): Promise<boolean> {
   const { flags } = cluster;
-  const points = await pointsOf(flags, () => {
-    throw new InvariantError("only a log has times");
-  });
-  const job = jobOf(cluster, points);
+  const job = await jobWithoutLog(cluster);
   // A user who lacks the role root gets no snapshot either, and the member would report the attempt.
   const mayHaveSnapshot = !lacksRoleRoot(reason.cause);
   try {
@@ -197,6 +210,13 @@ async function maybeFetchDatabase(cluster: Connected): Promise<DiskFile | undefi
     if (isDenied || isTemporaryFileError(error)) return undefined;
     throw error;
   }
+}
+
+async function jobWithoutLog(cluster: Connected): Promise<UndoJob> {
+  const points = await pointsOf(cluster.flags, () => {
+    throw new InvariantError("only a log has times");
+  });
+  return jobOf(cluster, points);
 }
 
 function jobOf(cluster: Connected, points: UndoRequest["points"]): UndoJob {

@@ -99,6 +99,11 @@ export async function visitServerPlan(
   }
 }
 
+/** Whether `visitServerPlan` has failed, before it had a plan, because a revision is compacted. */
+export function isBehindCompaction(error: unknown): boolean {
+  return error instanceof ReplayError && error.cause instanceof RpcError;
+}
+
 /** Returns the first and the last revision to undo, and checks that the server has reached them. */
 function revisionsOf(
   points: Points | undefined,

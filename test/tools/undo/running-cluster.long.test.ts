@@ -145,6 +145,19 @@ test("without the log, Kubernetes' objects come back in their order, and an inde
   assert.ok(pod!.modRevision < namespace!.modRevision);
 });
 
+test("a key that only looks like an object of Kubernetes needs no snapshot", async (t) => {
+  const { url, client } = await startMember(t);
+  const hasSentSnapshotAfterUndo = async (key: string): Promise<boolean> => {
+    await client.put(key, "old");
+    const { revision } = await client.put(key, "new");
+    await must("undo", url, `--revision=${revision}`);
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    return /^grpc_server_started_total.*grpc_method="Snapshot".* [1-9]/m.test(metrics);
+  };
+  assert.equal(await hasSentSnapshotAfterUndo("/app/pods/shop/web"), false);
+  assert.equal(await hasSentSnapshotAfterUndo("/registry/pods/shop/web"), true);
+});
+
 test("only one user's requests are undone, from the cluster and from its directory", async (t) => {
   const { url, walDir } = await startMember(t);
   await enableAuth(url);

@@ -14,6 +14,7 @@
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { type CodedError, InvariantError } from "../../../base/errors.ts";
+import { hasLatin1Prefix } from "../../../base/key-ranges.ts";
 import { DiskError } from "../../../base/platform/disk-error.ts";
 import type { DiskFile } from "../../../base/platform/disk.ts";
 import type { Client } from "../../../client/client.ts";
@@ -24,7 +25,7 @@ import { fetchSnapshot } from "../../../readers/database/server-snapshot.ts";
 import { isLogWithheld, lacksRoleRoot } from "../../../readers/remote/errors.ts";
 import type { RemoteLog } from "../../../readers/remote/remote-log.ts";
 import { ReplayError } from "../../../recovery/replay/errors.ts";
-import { objectKeyOf } from "../../../readers/kubernetes/object-keys.ts";
+import { DEFAULT_ROOT } from "../kubernetes/objects.ts";
 import type { UndoPlan } from "../plan.ts";
 import { isBehindCompaction, visitServerPlan } from "../server/server-plan.ts";
 import type { NodePlatform } from "../../../cli/command/command.ts";
@@ -244,8 +245,9 @@ function needsEachChange({ except, onlyDeletes, namespace, base }: UndoFlags): b
   return onlyDeletes === true || (except ?? namespace ?? base) !== undefined;
 }
 
+/** Whether a `Plan` would sort some of the keys as Kubernetes objects. */
 function hasKubernetesKeys(plan: UndoPlan): boolean {
-  return Iterator.from(plan.outlines()).some(({ key }) => objectKeyOf(key) !== undefined);
+  return Iterator.from(plan.outlines()).some(({ key }) => hasLatin1Prefix(key, DEFAULT_ROOT));
 }
 
 /** Whether the temporary directory is missing, read-only or full. */

@@ -14,6 +14,9 @@ import {
 } from "../../server/member/test-support/fixture.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
+import { entry as entryOf, WAL_DIRECTORY } from "../../storage/wal/test-support/fixture.ts";
+import { LogBuilder } from "../../storage/wal/test-support/log-builder.ts";
+import { NO_STORED_VERSIONS } from "./join-versions.ts";
 import { historyLines } from "./history-lines.ts";
 import { readKeyHistory } from "./key-history.ts";
 import { type KeyVersion, storedDeletion } from "./key-version.ts";
@@ -66,6 +69,24 @@ test("when the member has deleted old segments, versions since then have their r
   for (const { i, index } of known) {
     assert.equal(index - first!.index, 2 * (i - first!.i), `entry of version ${i}`);
   }
+});
+
+test("the newest version has its request, although only a locked db shows that it is committed", async () => {
+  const put = putRequest("k", "v");
+  const data = InternalRaftRequest.encode(InternalRaftRequest.create({ put })).finish();
+  const disk = new SimDisk();
+  new LogBuilder().begin().entry(entryOf(1, data)).onto(disk);
+  const version = { ...storedDeletion(2), deleted: false, version: 1, value: put.value };
+  const stored = { ...NO_STORED_VERSIONS, versions: [version], consistentIndex: 1 };
+
+  const machine = machineOf(disk);
+  const d = { ...machine, timesOf: () => Promise.resolve(undefined) };
+  const options = { stored, scratch: "/scratch", onProgress: () => undefined };
+  const { versions } = await readKeyHistory(d, WAL_DIRECTORY, put.key, options);
+  assert.deepEqual(
+    versions.map((each) => each.entry?.index),
+    [1],
+  );
 });
 
 test("the changes between two values are shown by path, by line or in bytes", () => {

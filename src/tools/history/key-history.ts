@@ -67,6 +67,7 @@ export async function readKeyHistory(
     {
       scratch,
       isThorough,
+      appliedIndex: stored.consistentIndex,
       needsOutcome: (entry) => changes.needsOutcome(entry),
       onProgress: (done, total) => onProgress("replay", done, total),
     },

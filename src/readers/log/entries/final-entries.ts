@@ -109,6 +109,7 @@ class FinalReading extends IgnoringReceiver {
   readonly #dependencies: ReadingDependencies;
   readonly #times: EntryTimes | undefined;
   readonly #isFollowing: boolean;
+  readonly #knownAppliedIndex: number;
   readonly #fromIndex: number;
   /** The last wanted entry. Unless the log is followed, its first end lowers this. */
   #toIndex: number;
@@ -136,6 +137,7 @@ class FinalReading extends IgnoringReceiver {
     this.#dependencies = dependencies;
     this.#times = options.times;
     this.#isFollowing = options.follow ?? false;
+    this.#knownAppliedIndex = options.appliedIndex ?? 0;
     this.#fromIndex = options.fromIndex ?? 0;
     // A member that serves its log also has a few newer entries, whose outcomes are still to come.
     const servedIndex = this.#isFollowing ? undefined : dependencies.source.committedTo?.();
@@ -259,7 +261,7 @@ class FinalReading extends IgnoringReceiver {
     if (this.#isComplete) return;
     const { appliedIndex, isRunning } = await readProgress(this.#dependencies);
     if (isRunning && this.#isRecordAlive) return;
-    const commitIndex = this.#commitIndexAtEnd(appliedIndex);
+    const commitIndex = this.#commitIndexAtEnd(Math.max(appliedIndex, this.#knownAppliedIndex));
     await this.#release({ lastIndex: Infinity, commitIndex, isLastChance: true });
   }
 

@@ -84,6 +84,11 @@ export interface EntryRange {
   readonly toIndex?: number | undefined;
   /** Whether to go on with what a running member applies, until `toIndex` or `onPause` ends that. */
   readonly follow?: boolean | undefined;
+  /**
+   * The caller may know that the member has applied the entries up to this one. The reading itself
+   * cannot learn that from a `db` that a running member has locked.
+   */
+  readonly appliedIndex?: number | undefined;
 }
 
 /** What a reading has seen of the log. */

@@ -14,12 +14,13 @@ import {
 } from "../../server/member/test-support/fixture.ts";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.ts";
 import { op, txnRequest } from "../../storage/mvcc/test-support/requests.ts";
-import { entry as entryOf, WAL_DIRECTORY } from "../../storage/wal/test-support/fixture.ts";
+import { entry as entryOf, state, WAL_DIRECTORY } from "../../storage/wal/test-support/fixture.ts";
 import { LogBuilder } from "../../storage/wal/test-support/log-builder.ts";
 import { NO_STORED_VERSIONS } from "./join-versions.ts";
 import { historyLines } from "./history-lines.ts";
 import { readKeyHistory } from "./key-history.ts";
 import { type KeyVersion, storedDeletion } from "./key-version.ts";
+import { sourceOf } from "../../readers/log/log-source.ts";
 import { UTC } from "../../readers/log/test-support/utc.ts";
 import { describeChanges } from "./value-changes.ts";
 
@@ -87,6 +88,20 @@ test("the newest version has its request, although only a locked db shows that i
     versions.map((each) => each.entry?.index),
     [1],
   );
+});
+
+test("a note says why outcomes could not be worked out", async () => {
+  const put = putRequest("k", "v");
+  const data = InternalRaftRequest.encode(InternalRaftRequest.create({ put })).finish();
+  const disk = new SimDisk();
+  new LogBuilder().begin().entry(entryOf(1, data)).state(state(1, 1)).onto(disk);
+  disk.writeAll("/base.db", bytesOf("no database"));
+
+  const d = { ...machineOf(disk), timesOf: () => Promise.resolve(undefined) };
+  const source = { ...sourceOf(WAL_DIRECTORY), base: "/base.db" };
+  const options = { scratch: "/scratch", onProgress: () => undefined };
+  const { notes } = await readKeyHistory(d, source, put.key, options);
+  assert.match(notes.join("\n"), /outcomes of some requests are not known: .*base\.db/);
 });
 
 test("the changes between two values are shown by path, by line or in bytes", () => {

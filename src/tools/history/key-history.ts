@@ -95,6 +95,7 @@ export async function readKeyHistory(
   }
   if ("why" in dbVersions) notes.push(`The versions in db were not read: ${dbVersions.why}.`);
   if (stored.hasOmittedVersions) notes.push(OMITTED_VERSIONS_NOTE);
+  notes.push(...log.problems);
   if (unclearIndexes.length > 0) notes.push(noteOnUnclearEntries(unclearIndexes));
 
   const isOpen =

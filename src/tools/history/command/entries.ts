@@ -60,7 +60,7 @@ export const LOG_ENTRY = {
     "--key <value>":
       "the same as --only-key; with --cert: the file with the private key of that certificate",
     "--user <value>":
-      "the same as --only-user; with --endpoints: the user to log in as, or USER:PASSWORD",
+      "the same as --only-user; with --endpoints or --password: the user to log in as, or USER:PASSWORD",
   },
   load: async () => (await import("./log.ts")).log,
 } as const satisfies Entry;

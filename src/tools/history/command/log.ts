@@ -121,10 +121,11 @@ export async function log(
  * Decides whether `--key` and `--user` select requests, or belong to the connection.
  *
  * A private key comes with its certificate. A login is for a cluster that is named by its URLs,
- * since files need none, and a cluster directory has a certificate.
+ * since files need none. A cluster directory has a certificate, so a login needs `--password`
+ * there.
  */
 function resolveSelection(flags: LogFlags, source: Source): LogFlags {
-  const { key, onlyKey, cert, user, onlyUser, endpoints, clusterDir } = flags;
+  const { key, onlyKey, cert, user, onlyUser, password, endpoints, clusterDir } = flags;
   let resolved = flags;
   if (key !== undefined && cert === undefined) {
     if (onlyKey !== undefined) throw badArguments("give only one of --key and --only-key");
@@ -132,7 +133,8 @@ function resolveSelection(flags: LogFlags, source: Source): LogFlags {
   }
 
   const hasUrls = endpoints !== undefined || maybeClusterDir(clusterDir, process.env) === undefined;
-  if (user !== undefined && (source.kind !== "server" || !hasUrls)) {
+  const isLogin = source.kind === "server" && (hasUrls || password !== undefined);
+  if (user !== undefined && !isLogin) {
     if (onlyUser !== undefined) throw badArguments("this source needs no login: leave out --user");
     resolved = { ...resolved, user: undefined, onlyUser: user };
   }

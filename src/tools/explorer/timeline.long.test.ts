@@ -9,6 +9,7 @@ import { SeededRandom } from "../../base/test-support/seeded-random.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { Client } from "../../client/client.ts";
 import type { MemberServer } from "../../host/member-server.ts";
+import { layoutOf } from "../../storage/data-directory/layout.ts";
 import type { ExplorerLocation } from "./dependencies.ts";
 import { Fixture } from "./test-support/fixture.ts";
 import { startMember, writeSampleKeys } from "./test-support/sample-keys.ts";
@@ -22,6 +23,7 @@ import {
   startMemberAt,
 } from "./test-support/timeline-history.ts";
 import { noCounts } from "./timeline/read/change.ts";
+import { SlicedRead } from "./timeline/read/sliced-read.ts";
 import type {
   ActivityView,
   ChangeView,
@@ -452,6 +454,46 @@ test("a member without changes has an empty chart, and one without db has the sa
   rmSync(join(scene.path, "member", "snap", "db"));
   const { total } = await activityOf(await scene.open());
   assert.deepEqual(total, { ...noCounts(), creates: 1 });
+});
+
+test("only a log without a record is first shown as bare requests, until their outcomes are known", async (t) => {
+  const scene = await Scene.start(t);
+  await putMany(scene.client, "app/", 30);
+  await scene.client.deleteRange(prefixDeletionOf("app/"));
+  await scene.stop();
+
+  // A slice ends whenever a new step begins, so each step is seen, as it is in a long log.
+  let lastStep: string | undefined;
+  t.mock.getter(SlicedRead.prototype, "isSliceOver", function (this: SlicedRead) {
+    const isNewStep = this.progress?.step !== lastStep;
+    lastStep = this.progress?.step;
+    return isNewStep;
+  });
+  const readViews = async (): Promise<ActivityView[]> => {
+    const fixture = await scene.open();
+    const views: ActivityView[] = [];
+    while (views.at(-1)?.progress !== null) views.push(await fixture.get<ActivityView>("activity"));
+    return views;
+  };
+  const recorded = await readViews();
+  assert.ok(recorded.every(({ awaitsOutcomes }) => !awaitsOutcomes));
+
+  rmSync(layoutOf(scene.path).outcomesDir, { recursive: true });
+  const views = await readViews();
+  const previews = views.filter(({ progress }) => progress?.step === "Working out the outcomes");
+  assert.notEqual(previews.length, 0);
+  const openRequests = (await changesOf(await scene.open())).length;
+  for (const { awaitsOutcomes, total, deletions } of previews) {
+    assert.deepEqual(
+      [awaitsOutcomes, total, deletions],
+      [true, { ...noCounts(), openRequests }, []],
+    );
+  }
+
+  const { awaitsOutcomes, total, deletions } = views.at(-1)!;
+  assert.deepEqual([awaitsOutcomes, total], [false, { ...noCounts(), creates: 30, deletes: 30 }]);
+  assert.deepEqual(deletions, recorded.at(-1)!.deletions);
+  assert.equal(deletions[0]?.keys, 30);
 });
 
 test("a running server with a large database first shows its newest revisions, and then all", async (t) => {

@@ -150,7 +150,7 @@ class TimelinePage {
     );
     this.#showDamage(activity.damage);
 
-    this.#chartHeader.replaceChildren(totalsLegend(activity.total), this.#chartLinks(activity));
+    this.#chartHeader.replaceChildren(totalsLegend(activity), this.#chartLinks(activity));
     this.#chart.show(activity);
     this.#chart.select(this.#range);
     this.#filterForm.showUsers(activity.users);

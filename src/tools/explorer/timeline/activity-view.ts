@@ -53,6 +53,7 @@ export function activityView(
   const timeNotes = chart === undefined ? [] : [timeNote(reading, chart)];
   return {
     progress: reading.slices.progress ?? null,
+    awaitsOutcomes: reading.awaitsOutcomes,
     unit: log === undefined ? "revision" : "entry",
     first: log?.first ?? stored?.first ?? 0,
     last: log?.last ?? stored?.last ?? 0,
@@ -127,6 +128,10 @@ function countNotes(reading: Reading): string[] {
     .map(({ low, high }) => `The log lacks the entries ${low} to ${high}.`);
   const unlistedGaps = log.gaps.length - LISTED_GAPS_MAX;
   if (unlistedGaps > 0) notes.push(`It has ${unlistedGaps} more gaps.`);
+
+  if (reading.awaitsOutcomes) {
+    return [...notes, "Mass deletions are marked once it is worked out what the requests did."];
+  }
 
   const { puts, openRequests } = table.sum(0, table.length);
   if (puts > 0) notes.push("For a written key, it is not known whether it was created or updated.");

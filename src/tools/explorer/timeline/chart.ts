@@ -85,12 +85,13 @@ export class Chart {
   /** Says what one bar stands for, such as `Keys per 10 revisions`. */
   caption(): string {
     const { start, step } = this.axis;
+    const subject = this.#reading.awaitsOutcomes ? "Keys or requests" : "Keys";
     if (this.axisKind === "time") {
       const duration = durationInWords(step).replace(/^1 /, "");
-      return `Keys per ${duration}, ${zoneName(start, this.#wording.time)}`;
+      return `${subject} per ${duration}, ${zoneName(start, this.#wording.time)}`;
     }
-    if (step === 1) return `Keys per ${this.axisKind}`;
-    return `Keys per ${step.toLocaleString("en")} ${this.axisUnits}`;
+    if (step === 1) return `${subject} per ${this.axisKind}`;
+    return `${subject} per ${step.toLocaleString("en")} ${this.axisUnits}`;
   }
 
   bars(): BarView[] {

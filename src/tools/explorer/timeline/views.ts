@@ -96,6 +96,11 @@ export interface DeletionView {
 export interface ActivityView {
   /** Null once the whole source is read. Until then, each request for this view reads more. */
   readonly progress: ProgressView | null;
+  /**
+   * Whether the outcomes of the open requests are still being worked out. The bars then count these
+   * requests, too.
+   */
+  readonly awaitsOutcomes: boolean;
   /** What identifies a request in this source: the index of its entry, or its revision. */
   readonly unit: "entry" | "revision";
   /** The first and the last entry or revision of the whole source, even if the chart shows less. */

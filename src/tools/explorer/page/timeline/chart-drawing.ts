@@ -33,8 +33,9 @@ interface Scale {
 }
 
 /** Returns the grid, the bands of the mass deletions and the bars, from the back to the front. */
-export function plotLayers({ bars, deletions, progress }: ActivityView): HTMLElement[] {
-  const scale = scaleOf(bars);
+export function plotLayers(activity: ActivityView): HTMLElement[] {
+  const { bars, deletions, progress, awaitsOutcomes } = activity;
+  const scale = scaleOf(bars, awaitsOutcomes);
   const layers = bars.length === 0 ? [] : gridLines(scale);
 
   for (const { range } of deletions) {
@@ -43,7 +44,8 @@ export function plotLayers({ bars, deletions, progress }: ActivityView): HTMLEle
     layers.push(band);
   }
 
-  layers.push(element("div", { class: "tl-bars" }, ...bars.map((bar) => barElement(bar, scale))));
+  const barElements = bars.map((bar) => barElement(bar, scale, awaitsOutcomes));
+  layers.push(element("div", { class: "tl-bars" }, ...barElements));
   // `progress` is null once the whole source is read. Until then, bars may still appear.
   if (bars.length === 0 && progress === null) {
     layers.push(element("p", { class: "tl-empty" }, "No changes are known here."));
@@ -106,10 +108,12 @@ export function progressNote({ step, done, total }: ProgressView): HTMLElement {
 }
 
 /** A key has the same height on both sides of the zero line, unless the deletions would not fit. */
-function scaleOf(bars: readonly BarView[]): Scale {
-  const mostPuts = Math.max(0, ...bars.map((bar) => bar.creates + bar.updates + bar.puts));
+function scaleOf(bars: readonly BarView[], awaitsOutcomes: boolean): Scale {
+  const upperCounts = bars.map(
+    (bar) => bar.creates + bar.updates + bar.puts + (awaitsOutcomes ? bar.openRequests : 0),
+  );
   const mostDeletes = Math.max(0, ...bars.map(({ deletes }) => deletes));
-  const upper = roundUpForGrid(mostPuts);
+  const upper = roundUpForGrid(Math.max(0, ...upperCounts));
   return { upper, lower: Math.max(upper / UPPER_HEIGHT_RATIO, roundUpForGrid(mostDeletes)) };
 }
 
@@ -142,16 +146,17 @@ function gridLine(keyCount: number, top: number): HTMLElement {
   return setStyle(line, { top: cssPercent(top) });
 }
 
-function barElement(bar: BarView, scale: Scale): HTMLElement {
+function barElement(bar: BarView, scale: Scale, awaitsOutcomes: boolean): HTMLElement {
   const { creates, updates, puts, deletes, openRequests } = bar;
   const created = barSegment("tl-created", creates / scale.upper);
   const updated = barSegment("tl-updated", updates / scale.upper);
   const written = barSegment("tl-written", puts / scale.upper);
+  const awaited = awaitsOutcomes ? barSegment("tl-awaited", openRequests / scale.upper) : undefined;
   const deleted = barSegment("tl-deleted", deletes / scale.lower);
   return element(
     "div",
     { class: openRequests > 0 ? "tl-open" : undefined },
-    element("div", { class: "tl-upper" }, created, updated, written),
+    element("div", { class: "tl-upper" }, awaited, created, updated, written),
     element("div", { class: "tl-lower" }, deleted),
   );
 }

@@ -29,13 +29,21 @@ export function countsText(counts: CountsView): string {
 }
 
 /** Lists the total of each kind of change in its colour, which is also the legend of the chart. */
-export function totalsLegend(total: CountsView): HTMLElement {
-  const kinds = CHANGE_KINDS.filter(({ field }) => field !== "puts" || total.puts > 0);
-  const items = kinds.map(({ field, word }) => {
-    const count = element("strong", {}, numberText(total[field]));
-    return element("li", { class: `tl-${word}` }, count, " ", element("span", {}, word));
-  });
+export function totalsLegend({ total, awaitsOutcomes }: ActivityView): HTMLElement {
+  // Until the outcomes are known, a count of 0 would be a false statement.
+  const kinds = CHANGE_KINDS.filter(
+    ({ field }) => total[field] > 0 || (field !== "puts" && !awaitsOutcomes),
+  );
+  const items = kinds.map(({ field, word }) => legendItem(`tl-${word}`, total[field], word));
+  if (awaitsOutcomes) {
+    items.push(legendItem("tl-awaited", total.openRequests, "requests, effect not known yet"));
+  }
   return element("ul", { class: "tl-totals" }, ...items);
+}
+
+function legendItem(className: string, count: number, label: string): HTMLElement {
+  const number = element("strong", {}, numberText(count));
+  return element("li", { class: className }, number, " ", element("span", {}, label));
 }
 
 /** Returns a text such as `about 120 keys deleted`. */

@@ -36,7 +36,7 @@ const AXIS_DELAY_MS_MAX = 5_000;
  * grow far beyond what is in use. So all garbage is collected whenever this much of the log is
  * read.
  */
-const LOG_BYTES_PER_COLLECTION = mebibytes(24);
+const LOG_BYTES_PER_COLLECTION = mebibytes(12);
 
 /** The kinds of requests that change keys, or that say which keys a lease can have. */
 const DECODED_KINDS: ReadonlySet<number> = new Set([
@@ -54,6 +54,8 @@ export class LogFacts {
   last = 0;
   /** Whether the revision after each change is known. */
   hasAllRevisions = true;
+  /** Whether the member's record lacks the outcome of a committed request that concerns keys. */
+  lacksRecord = false;
 
   readonly damage: DamageView[] = [];
   readonly gaps: Gap[] = [];
@@ -93,7 +95,9 @@ export class ChangeReceiver implements EntryReceiver {
       this.#facts.first ||= entry.index;
       this.#facts.last = entry.index;
       const request = maybeKeyRequestOf(entry);
-      if (request !== undefined) this.#onRequest(entry, request);
+      if (request === undefined) continue;
+      if (entry.isCommitted && !entry.isRecorded) this.#facts.lacksRecord = true;
+      this.#onRequest(entry, request);
     }
   }
 

@@ -12,6 +12,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { CodedError } from "../../../../base/errors.ts";
 import { fileTimes } from "../../../../base/platform/node/file-times.ts";
+import { releaseMemory } from "../../../../readers/database/buffer-collector.ts";
 import type { DatabaseFile } from "../../../../readers/database/database-file.ts";
 import {
   type EntryDependencies,
@@ -60,7 +61,7 @@ export class Reading {
   readonly source: DataSource;
   /** The log that a running member serves, if the changes come from there. */
   readonly remoteLog: RemoteLog | undefined;
-  readonly tables: ChangeTables;
+  tables: ChangeTables;
   readonly slices: SlicedRead;
   /** When the reading began, in milliseconds since 1970. */
   readonly startedAt: number;
@@ -79,6 +80,7 @@ export class Reading {
   deletions: readonly MassDeletion[] = [];
 
   readonly #dependencies: ExplorerDependencies;
+  #hasDerivedOutcomes = false;
 
   constructor(dependencies: ExplorerDependencies, source: DataSource, origin: ChangeSource) {
     this.#dependencies = dependencies;
@@ -91,6 +93,11 @@ export class Reading {
 
   get table(): ChangeTable {
     return this.tables.changes;
+  }
+
+  /** Whether the table has requests whose outcomes are still to be worked out. */
+  get awaitsOutcomes(): boolean {
+    return this.log?.lacksRecord === true && !this.#hasDerivedOutcomes;
   }
 
   async close(): Promise<void> {
@@ -136,22 +143,48 @@ export class Reading {
     }
   }
 
+  /**
+   * Reads the log with the outcomes that the member has recorded. If some are missing, that table
+   * is only a preview, because a replay or the inference can take a minute on a long log.
+   */
   async #readLog(
     files: Pick<EntryDependencies, "disk" | "timesOf">,
     log: LogSource,
   ): Promise<void> {
+    const dependencies = { ...this.#dependencies, ...files };
     this.log = new LogFacts();
-    const { problems } = await readEntries(
-      { ...this.#dependencies, ...files },
-      log,
-      {
-        scratch: join(this.source.scratchDirectory, `outcomes-${randomUUID()}`),
-        needsOutcome,
-        onProgress: (done, total) => this.slices.pause("Working out the outcomes", done, total),
-      },
-      new ChangeReceiver(this.tables, this.log, this.slices),
-    );
-    this.problems = problems;
+    const receiver = new ChangeReceiver(this.tables, this.log, this.slices);
+    await readEntries(dependencies, log, { scratch: undefined }, receiver);
+    if (this.log.lacksRecord) await this.#replacePreview(dependencies, log);
+  }
+
+  /** Reads the log again, with all that can be worked out. The preview stays until that has ended. */
+  async #replacePreview(dependencies: EntryDependencies, log: LogSource): Promise<void> {
+    const { scratchDirectory } = this.source;
+    const facts = new LogFacts();
+    let spareTables = new ChangeTables(scratchDirectory);
+    try {
+      const { problems } = await readEntries(
+        dependencies,
+        log,
+        {
+          scratch: join(scratchDirectory, `outcomes-${randomUUID()}`),
+          needsOutcome,
+          onProgress: (done, total) => {
+            // Each pass over the log leaves much garbage in the old generation of the heap.
+            if (this.slices.isSliceOver) releaseMemory();
+            return this.slices.pause("Working out the outcomes", done, total);
+          },
+        },
+        new ChangeReceiver(spareTables, facts, this.slices),
+      );
+      [this.tables, spareTables] = [spareTables, this.tables];
+      this.log = facts;
+      this.problems = problems;
+      this.#hasDerivedOutcomes = true;
+    } finally {
+      spareTables.close();
+    }
   }
 
   /** Makes a change of each revision in the database. */

@@ -30,6 +30,8 @@ const PUT_KEYS_SHARE = 1 / 8;
 const RANGE_VISITS_PER_KEY = 64;
 
 const MISSING = missingVersion({ position: 0, path: undefined });
+/** Most entries of a long log concern no followed key, so they share one empty list. */
+const NO_KEYS: readonly KnownKey[] = [];
 
 export class KnownKey {
   versions: readonly KeyVersion[] = [];
@@ -115,7 +117,7 @@ export class KnownKeys {
   }
 
   noteKeysAt(position: number, keys: ReadonlySet<KnownKey>): void {
-    this.#keysAt[position] = keys.size === 1 ? keys.values().next().value : [...keys];
+    this.#keysAt[position] = keys.size > 1 ? [...keys] : (keys.values().next().value ?? NO_KEYS);
   }
 
   /** Whether the entry at a position may concern one of these keys. */

@@ -33,6 +33,8 @@ import { oldestRevision, readRevisions, RevisionCollector } from "./stored-revis
 
 /** The clock is read once for this many revisions or changes. */
 const BATCH_SIZE = 8_000;
+/** A scan leaves the pages of the table as garbage, which is collected once in this many changes. */
+const CHANGES_PER_COLLECTION = 128_000;
 /** Times with wider bounds say nothing about the pauses between requests. */
 const USEFUL_TIME_WIDTH_MS_MAX = 30_000;
 
@@ -257,6 +259,7 @@ export class Reading {
     const finder = new MassDeletionFinder(usualWidthMs <= USEFUL_TIME_WIDTH_MS_MAX);
 
     for (let position = 0; position < table.length; position++) {
+      if (position % CHANGES_PER_COLLECTION === 0) releaseMemory();
       if (position % BATCH_SIZE === 0) {
         await this.slices.pause("Searching for mass deletions", position, table.length);
       }

@@ -401,24 +401,21 @@ test("a followed log has the outcome of each new request, and tells an expiry fr
   await stopMember(running);
 });
 
-test("another member's log supplies the entries that a log lacks", async (t) => {
-  const logOf = async (indexes: readonly number[]): Promise<OpenedLog> => {
-    const fixture = new WalFixture();
-    runClock(t, fixture);
-    const log = new LogBuilder().begin();
-    for (const index of indexes) log.entry(put(index, `k${index}`)).state(state(1, index));
-    log.onto(fixture.disk);
-    const timesOf = (): Promise<undefined> => Promise.resolve(undefined);
-    const { disk, clock } = fixture;
-    return { dependencies: { disk, clock, timesOf }, source: sourceOf(WAL_DIRECTORY) };
-  };
-  const others = [await logOf([1, 2, 3, 7]), await logOf([5, 6]), await logOf([3, 4, 6, 7, 8])];
-  const otherLogs: OpenedLog["otherLogs"] = async (read) => {
-    for (const other of others) await read(other);
-  };
+/** Makes a log in which each of these entries puts a key, such as `k1`. */
+function logWith(t: TestContext, indexes: readonly number[], keyPrefix = "k"): OpenedLog {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const log = new LogBuilder().begin();
+  for (const index of indexes) log.entry(put(index, `${keyPrefix}${index}`)).state(state(1, index));
+  log.onto(fixture.disk);
+  const timesOf = (): Promise<undefined> => Promise.resolve(undefined);
+  const { disk, clock } = fixture;
+  return { dependencies: { disk, clock, timesOf }, source: sourceOf(WAL_DIRECTORY) };
+}
 
-  const events: string[] = [];
-  const printer = new LogPrinter(
+/** Makes a printer that adds the key of each line, and each note, to `events`. */
+function printerInto(events: string[]): LogPrinter {
+  return new LogPrinter(
     {},
     {
       timeText: UTC,
@@ -427,8 +424,29 @@ test("another member's log supplies the entries that a log lacks", async (t) => 
       progress: () => undefined,
     },
   );
-  await printer.print({ ...(await logOf([1, 2, 7, 8])), otherLogs });
-  await printer.print(await logOf([7, 8, 9]));
+}
+
+test("a printer does not go on in a log with another history", async (t) => {
+  const events: string[] = [];
+  const printer = printerInto(events);
+  await printer.print(logWith(t, [1, 2]));
+  await printer.print(logWith(t, [1, 2]));
+  await assert.rejects(printer.print(logWith(t, [1, 2, 3], "other/k")), {
+    code: "LOG_OTHER_HISTORY",
+  });
+  assert.deepEqual(events, ["k1", "k2"]);
+});
+
+test("another member's log supplies the entries that a log lacks", async (t) => {
+  const others = [logWith(t, [1, 2, 3, 7]), logWith(t, [5, 6]), logWith(t, [3, 4, 6, 7, 8])];
+  const otherLogs: OpenedLog["otherLogs"] = async (read) => {
+    for (const other of others) await read(other);
+  };
+
+  const events: string[] = [];
+  const printer = printerInto(events);
+  await printer.print({ ...logWith(t, [1, 2, 7, 8]), otherLogs });
+  await printer.print(logWith(t, [7, 8, 9]));
   assert.deepEqual(events, [
     "k1",
     "k2",

@@ -5,6 +5,7 @@
  * `readers/log/entries/` supplies the entries. This file selects them, and tells the user what is
  * missing or not known. `request-lines.ts` formats them.
  */
+import { equalBytes } from "../../base/binary/bytes.ts";
 import { utf8FromText } from "../../base/binary/text.ts";
 import { RequestField } from "../../base/proto/entry-parts.ts";
 import { EntryType } from "../../base/proto/raft.ts";
@@ -23,6 +24,7 @@ import { maybeRequestIn } from "../../recovery/inference/entry-request.ts";
 import type { ScannedDamage } from "../../storage/wal/follow/log-reader.ts";
 import type { IndexRange } from "../../storage/wal/index-ranges.ts";
 import { EntryFilter } from "./entry-filter.ts";
+import { HistoryError } from "./errors.ts";
 import { mayChangeKeys, maybeOpenSign, OPEN_REVISION, OPEN_VERDICT } from "./outcome-text.ts";
 import { RequestLines, type RequestLineOptions } from "./request-lines.ts";
 import { describeOverwrites, type ReadValue, ValueTracker } from "./value-tracker.ts";
@@ -106,6 +108,8 @@ export class LogPrinter {
 
   /** The last entry that was handled, or 0. */
   #lastIndex = 0;
+  /** That entry itself, by which another log shows that it has the same history. */
+  #lastEntry: LogEntry | undefined;
   #lineCount = 0;
   #uncommittedCount = 0;
   /** The members that have received requests, until the option `member` has matched one. */
@@ -136,13 +140,13 @@ export class LogPrinter {
    * Prints the selected requests of a log. If that fails, another call can go on with the log of
    * another member.
    *
-   * @throws WalError `WAL_NOT_FOUND`
+   * @throws WalError `WAL_NOT_FOUND`; HistoryError `LOG_OTHER_HISTORY`
    */
   async print(log: OpenedLog): Promise<LogSummary> {
     const { fromIndex, fromMs, toIndex, follow, scratch, isThorough } = this.#options;
     // The old values are in earlier entries.
     const wantedStart = this.#values === undefined ? { fromIndex, fromMs } : {};
-    const start = this.#lastIndex === 0 ? wantedStart : { fromIndex: this.#lastIndex + 1 };
+    const start = this.#lastIndex === 0 ? wantedStart : { fromIndex: this.#lastIndex };
 
     const extent = await readEntries(
       log.dependencies,
@@ -159,7 +163,7 @@ export class LogPrinter {
       },
       {
         onStart: (readingStart) => this.#onStart(readingStart),
-        onEntries: (entries) => this.#onEntries(log, entries),
+        onEntries: (entries) => this.#onEntries(log, this.#withoutLastEntry(entries)),
         onGap: (gap) => {
           this.#gap = gap;
         },
@@ -180,8 +184,22 @@ export class LogPrinter {
     this.#start = start;
   }
 
+  /**
+   * Checks and drops the last handled entry, with which the reading of another log begins. A
+   * restore or a forced restart can keep the cluster ID, and puts other entries at the same
+   * indexes.
+   */
+  #withoutLastEntry(entries: readonly LogEntry[]): readonly LogEntry[] {
+    const { index, term, data } = entries[0]!;
+    if (index !== this.#lastIndex) return entries;
+    const last = this.#lastEntry;
+    if (term === last?.term && equalBytes(data, last.data)) return entries.slice(1);
+    const detail = `the cluster now has another entry ${index}, as after a restore or a forced restart: run the command again`;
+    throw new HistoryError("LOG_OTHER_HISTORY", detail);
+  }
+
   async #onEntries(log: OpenedLog, entries: readonly LogEntry[]): Promise<void> {
-    if (this.#isFinished) return;
+    if (this.#isFinished || entries.length === 0) return;
     const first = entries[0]!;
     const high = first.index - 1;
     if (this.#lastIndex === 0 && this.#gap === undefined) this.#noteBeginning(first);
@@ -226,6 +244,7 @@ export class LogPrinter {
         this.#onLine(entry);
       }
       this.#lastIndex = entry.index;
+      this.#lastEntry = entry;
     }
 
     // The clocks of members differ, so a wanted entry may follow an entry that seems too late.

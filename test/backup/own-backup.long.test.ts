@@ -84,6 +84,11 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
         await site.must("walnut log --key /shop/color --cluster-dir prod"),
         /m1 +shop +delete/,
       );
+      const connection = "--cert shop/cert.pem --key shop/key.pem --user root --password top";
+      assert.match(
+        await site.must(`walnut log --cluster-dir prod ${connection}`),
+        /m1 +shop +delete/,
+      );
       const plan = await site.must("walnut undo --revision 4 --cluster-dir prod");
       assert.ok(
         plan.endsWith(

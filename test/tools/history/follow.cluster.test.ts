@@ -143,6 +143,7 @@ test("--key and --user select requests, unless the connection needs them", async
   const url = `--endpoints ${site.urls[0]!} --cacert admin/ca.pem`;
   for (const flags of [
     "--cluster-dir prod --key /shop/a --user shop",
+    "m1/data --cert admin/cert.pem --key /shop/a --user shop --password top",
     "--cluster-dir shop --user root --password top --key /shop/a --only-user shop",
     `${url} --cert admin/cert.pem --key admin/key.pem --only-key /shop/a --only-user shop`,
     `${url} --cert shop/cert.pem --key shop/key.pem --user root:top --only-key /shop/a --only-user shop`,

@@ -120,20 +120,23 @@ export async function log(
 /**
  * Decides whether `--key` and `--user` select requests, or belong to the connection.
  *
- * A private key comes with its certificate. A login is for a cluster that is named by its URLs,
- * since files need none. A cluster directory has a certificate, so a login needs `--password`
+ * Files need no connection. A private key comes with its certificate. A login is for a cluster that
+ * is named by its URLs. A cluster directory has a certificate, so a login needs `--password`
  * there.
  */
 function resolveSelection(flags: LogFlags, source: Source): LogFlags {
   const { key, onlyKey, cert, user, onlyUser, password, endpoints, clusterDir } = flags;
   let resolved = flags;
-  if (key !== undefined && cert === undefined) {
+  // The flags name the cluster, even where the command then reads that cluster's backup.
+  const isCluster = source.kind === "server" || flags.ownBackup === "implied";
+  const isPrivateKey = isCluster && cert !== undefined;
+  if (key !== undefined && !isPrivateKey) {
     if (onlyKey !== undefined) throw badArguments("give only one of --key and --only-key");
     resolved = { ...resolved, key: undefined, onlyKey: key };
   }
 
   const hasUrls = endpoints !== undefined || maybeClusterDir(clusterDir, process.env) === undefined;
-  const isLogin = source.kind === "server" && (hasUrls || password !== undefined);
+  const isLogin = isCluster && (hasUrls || password !== undefined);
   if (user !== undefined && !isLogin) {
     if (onlyUser !== undefined) throw badArguments("this source needs no login: leave out --user");
     resolved = { ...resolved, user: undefined, onlyUser: user };

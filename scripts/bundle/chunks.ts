@@ -40,6 +40,8 @@ const GROUPS: readonly (ModuleGroup & { readonly name: string })[] = [
   // In the host's chunk, this module would make a cycle with autopilot's chunk. The bundlers of
   // programs that embed Walnut would report that cycle.
   { name: "stop-serving", modules: ["src/host/stop-serving.ts"] },
+  // This one would make such a cycle with the code for tokens, which the server loads later.
+  { name: "credentials-errors", modules: ["src/server/credentials/errors.ts"] },
 ];
 
 export interface Bundle {

@@ -1,30 +1,29 @@
 /**
  * Walnut's service Log, through which commands read the log of a running member
- * (docs/reference/history.md#read-a-running-cluster). Most members are never asked, so the code
- * that does the work is loaded at the first call. The JSON gateway has no path for this service.
+ * (docs/reference/history.md#read-a-running-cluster). The JSON gateway has no path for it.
  */
 import type { Handler } from "../../../net/grpc/handler.ts";
 import type { Layout } from "../../../storage/data-directory/layout.ts";
-import type { LogService } from "../log-files/log-service.ts";
+import { LogService } from "../log-files/log-service.ts";
 import type { HandlerEntry, ServiceDependencies } from "../request-handling.ts";
 
 /**
  * All ports share one service, and with it the limits on its work. Each run of a member has a
  * layout object of its own, even where one member replaces another behind the same ports.
  */
-const services = new WeakMap<Layout, Promise<LogService>>();
+const services = new WeakMap<Layout, LogService>();
 
 export function logHandlers(dependencies: ServiceDependencies): HandlerEntry[] {
-  const service = (): Promise<LogService> =>
-    services.getOrInsertComputed(dependencies.member.files.layout, async () => {
-      const { LogService } = await import("../log-files/log-service.ts");
-      return new LogService(dependencies);
-    });
+  const service = (): LogService =>
+    services.getOrInsertComputed(
+      dependencies.member.files.layout,
+      () => new LogService(dependencies),
+    );
   const handlerOf = (method: "list" | "read"): Handler => ({
     kind: "serverStreaming",
     hasLargeAnswers: method === "read",
     async *handle(bytes, call) {
-      yield* (await service())[method](bytes, call);
+      yield* service()[method](bytes, call);
     },
   });
   return [

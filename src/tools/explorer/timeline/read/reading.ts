@@ -12,6 +12,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { CodedError } from "../../../../base/errors.ts";
 import { fileTimes } from "../../../../base/platform/node/file-times.ts";
+import { mebibytes } from "../../../../base/units.ts";
 import { releaseMemory } from "../../../../readers/database/buffer-collector.ts";
 import type { DatabaseFile } from "../../../../readers/database/database-file.ts";
 import {
@@ -35,6 +36,8 @@ import { oldestRevision, readRevisions, RevisionCollector } from "./stored-revis
 const BATCH_SIZE = 8_000;
 /** A scan leaves the pages of the table as garbage, which is collected once in this many changes. */
 const CHANGES_PER_COLLECTION = 128_000;
+/** The inference leaves garbage, too. It is collected at least once in this much of the log. */
+const INFERRED_BYTES_PER_COLLECTION = mebibytes(8);
 /** Times with wider bounds say nothing about the pauses between requests. */
 const USEFUL_TIME_WIDTH_MS_MAX = 30_000;
 
@@ -164,6 +167,7 @@ export class Reading {
   async #replacePreview(dependencies: EntryDependencies, log: LogSource): Promise<void> {
     const { scratchDirectory } = this.source;
     const facts = new LogFacts();
+    let collectedAt = 0;
     let spareTables = new ChangeTables(scratchDirectory);
     try {
       const { problems } = await readEntries(
@@ -173,8 +177,12 @@ export class Reading {
           scratch: join(scratchDirectory, `outcomes-${randomUUID()}`),
           needsOutcome,
           onProgress: (done, total) => {
-            // Each pass over the log leaves much garbage in the old generation of the heap.
-            if (this.slices.isSliceOver) releaseMemory();
+            // A pass over the log counts bytes. Other steps are collected after each slice.
+            const isFarAhead = Math.abs(done - collectedAt) >= INFERRED_BYTES_PER_COLLECTION;
+            if (isFarAhead || this.slices.isSliceOver) {
+              collectedAt = done;
+              releaseMemory();
+            }
             return this.slices.pause("Working out the outcomes", done, total);
           },
         },

@@ -78,10 +78,12 @@ test(
 
 test("a replay for `log` does not wait for the disk to store its scratch file", async (t) => {
   const dir = await (made ??= makeDirectory());
+  // Only a log without a record of outcomes is replayed.
+  fs.rmSync(join(dir, "member/outcomes"), { recursive: true });
   const syncs = [t.mock.method(fs, "fsync"), t.mock.method(fs, "fdatasync")];
   const opens = t.mock.method(fs, "open");
   syncBuiltinESMExports();
-  assert.equal(await runCommand(["log", dir, "--revisions", "--key", "absent"]), 0);
+  assert.equal(await runCommand(["log", dir, "--revisions", "--key", "key-0"]), 0);
   const paths = opens.mock.calls.map(({ arguments: [path] }) => String(path));
   assert.ok(
     paths.some((path) => path.endsWith("/db") && !path.startsWith(dir)),
